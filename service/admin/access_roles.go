@@ -144,16 +144,19 @@ func (a *accessList) changes() (g grants) {
 func (a *accessList) replays() (g grants) {
 	r := a.request
 	group := setup.ReplayGroup(a.config)
-	const progress = "a replay commits its progress in a transaction"
+	destinations := slices.Concat(r.Targets, a.consumed(), r.Sources)
 	g.allow("Read", "dead letters are read", slices.Concat(r.DeadLetters, a.otherDeadLetters)...)
-	g.allow("Write", "dead letters are replayed", slices.Concat(r.Targets, a.consumed(), r.Sources)...)
-	g.allow("DescribeConfigs", "a replay reads its target's size limit", slices.Concat(r.Targets, a.consumed(), r.Sources)...)
+	g.allow("Write", "dead letters are replayed", destinations...)
+	g.allow("DescribeConfigs", preflight.WhyReplayDescribes, destinations...)
+	g.allow("Read", preflight.WhyReplayReads, slices.DeleteFunc(destinations, isWildcard)...)
 	g.allow("Read", "a replay reads the pauses, also to learn that there are none", literals("topic", a.config.StateTopic())...)
 	g.allow("Write", "a replay claims its share of a rate limit", literals("topic", r.State)...)
-	g.allow("Read", progress, preflight.Resource{Type: "group", Name: group, Pattern: "prefixed"})
-	g.allow("Write", progress, preflight.Resource{Type: "transactional-id", Name: group + ".", Pattern: "prefixed"})
+	g.allow("Read", "a replay commits its progress", preflight.Resource{Type: "group", Name: group, Pattern: "prefixed"})
+	g.allow("Write", preflight.WhyReplayTransacts, preflight.Resource{Type: "transactional-id", Name: group + ".", Pattern: "prefixed"})
 	return g
 }
+
+func isWildcard(t preflight.Resource) bool { return t.Name == "*" }
 
 // checks returns the ACLs to read settings, lag and targets, if they are wanted.
 func (a *accessList) checks() (g grants) {
@@ -162,7 +165,6 @@ func (a *accessList) checks() (g grants) {
 		return nil
 	}
 	topics := slices.Concat(r.Sources, r.DeadLetters, a.otherDeadLetters, r.Targets, a.consumed(), literals("topic", r.State, r.Progress, r.Status))
-	isWildcard := func(t preflight.Resource) bool { return t.Name == "*" }
 	topics = slices.DeleteFunc(topics, isWildcard)
 	g.allow("DescribeConfigs", "settings are checked", append(topics, clusterResource)...)
 	g.allow("Describe", "stages and metrics report the group's lag", slices.Concat(literals("group", r.Consumers...), a.consumed())...)

@@ -29,7 +29,6 @@ func Check(ctx context.Context, c *config.Config) ([]preflight.Finding, error) {
 	findings = append(findings, nearNameNotes(ctx, c, facts.Patterns)...)
 	findings = append(findings, forgottenNotes(ctx, c)...)
 	findings = append(findings, checkStoreRetention(ctx, c, facts.DeadLetters)...)
-	findings = append(findings, replayNotes(ctx, c, facts.Brokers)...)
 	if facts.Schedules != nil {
 		for _, t := range facts.Schedules.Topics {
 			if t.Err == "" {

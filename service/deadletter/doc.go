@@ -33,23 +33,30 @@
 // # Replay
 //
 // A replay writes its selection to a [Journal] when it begins, so later dead letters are not
-// part of it. Each batch of a partition then takes three steps, in this order:
+// part of it. Each batch of a partition then takes these steps, in this order:
 //
 //  1. The loader records the items that will not be sent ([Journal.Skip]).
-//  2. The sender commits the records and a [Checkpoint] in one Kafka transaction.
-//  3. The recorder records the items as sent ([Journal.Sent]). It may lag.
+//  2. The sender adds an intent to the [Checkpoint]: the end offsets of the target partitions that get records.
+//  3. It writes the records with an idempotent producer, and commits the next Checkpoint, which has no intent.
+//  4. The recorder records the items as sent ([Journal.Sent]). It may lag.
 //
-// So an item that is still pending below a committed Checkpoint was sent. After a crash, the next process
-// first takes the topic's transactional id ([Producer.Own]), which fences the old one and ends its open
-// transaction. It then completes step 3 from the checkpoints, before it sends anything or ends the replay.
-// If Kafka may have deleted a checkpoint, it stops the replay with a [RepeatError] instead.
+// So an item that is still pending below a committed Checkpoint was sent, and one within an intent may have been. After a
+// crash, the next process takes the topic over ([Producer.Own]). It completes step 4 from the checkpoints, searches the
+// targets for the records of an intent ([Producer.Find], [Journal.Written]) and ends the intent, before it sends anything or
+// ends the replay. If Kafka may have deleted a checkpoint or those records, it stops the replay with a [RepeatError] instead.
 //
-// A restore or a failover of the store can undo step 3 of a replay that has ended. Other replays of that
+// Transactions would leave aborted records and markers, which many consumers read. They remain for targets that cannot be
+// searched and under exactly-once, where the records and the Checkpoint of step 3 share one.
+//
+// A lease in Kafka stops a process that was only suspended: it makes no request more than 5 s after it last saw itself as the
+// owner, and the search waits for that (dlqservice/replay_lease.go).
+//
+// A restore or a failover of the store can undo step 4 of a replay that has ended. Other replays of that
 // partition are then refused while those incidents are open ([Request.Checkpoints]).
 //
-// A transaction covers a range of dead-letter offsets, so only within it can the sender merge identical
+// A batch covers a range of dead-letter offsets, so only within it can the sender merge identical
 // dead letters and restore a key's original order (replay_order.go). A [Plan] applies the same rules to the
-// transactions that it predicts, and warns of the rest.
+// batches that it predicts, and warns of the rest.
 //
 // The store refuses to resolve or discard an incident that a running replay has yet to send. If the
 // replay is stopped, it skips that incident instead. Only the process that owns a replay may stop it

@@ -239,8 +239,8 @@ func (c Cluster) readOne(ctx context.Context, log Log, offset int64, timeout tim
 	return found, gone, err
 }
 
-// addRestored returns loader.add for dead letters that may be pointers.
-func (l *loader) addRestored() func(context.Context, *delay.Record) error {
+// restoring returns a function that calls add for a dead letter, with the original record if it is a pointer.
+func (l *loader) restoring(add func(context.Context, *delay.Record) error) func(context.Context, *delay.Record) error {
 	originals := l.originals(l.log.Topic, l.opts.Patience)
 	return func(ctx context.Context, rec *delay.Record) error {
 		whole, why, err := originals.restore(ctx, rec)
@@ -254,7 +254,7 @@ func (l *loader) addRestored() func(context.Context, *delay.Record) error {
 			l.skip(rec.Offset, why)
 			return nil
 		}
-		return l.add(ctx, whole)
+		return add(ctx, whole)
 	}
 }
 

@@ -162,7 +162,7 @@ func (w *fakeCluster) Open(topic string) (Producer, error) {
 	return &fakeProducer{fakeCluster: w, topic: topic}, nil
 }
 
-// fakeProducer is a fake transactional producer. Its first call of Own acquires the transactional id.
+// fakeProducer is a fake transactional producer. Its first call of Own acquires the transactional id. Package dlqservice tests intents.
 type fakeProducer struct {
 	*fakeCluster
 	topic string
@@ -240,6 +240,14 @@ func (o *fakeProducer) commit(records []delay.Outgoing, m Checkpoint) error {
 		return ErrInDoubt
 	}
 	return nil
+}
+
+func (o *fakeProducer) Fence(context.Context) error { return nil }
+
+func (o *fakeProducer) EndIntent(context.Context, Checkpoint) error { return nil }
+
+func (o *fakeProducer) Find(context.Context, Checkpoint) (map[int64]delay.Position, error) {
+	return nil, errors.New("a transaction leaves no intent")
 }
 
 func (o *fakeProducer) Close(context.Context) error { return nil }

@@ -3,6 +3,7 @@ package deadletter
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -234,6 +235,10 @@ func (p *journalClient) Sent(_ context.Context, id string, log Log, below int64)
 		}
 		return nil
 	})
+}
+
+func (p *journalClient) Written(context.Context, string, Log, []int64, []int64) error {
+	return errors.New("a transaction is never written in part")
 }
 
 func (p *journalClient) Alive(_ context.Context, id string) error {

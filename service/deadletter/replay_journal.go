@@ -34,7 +34,7 @@ type Share struct {
 // explains the order of its writes.
 //
 // A selected dead letter that the journal lists as neither sent nor skipped was certainly not sent if its replay is
-// stopped without Replay.MayRepeat. If the replay is running, only its offset commits in Kafka can tell.
+// stopped without Replay.MayRepeat. If the replay is running, only its checkpoints and its targets can tell.
 type Journal interface {
 	// Begin creates a replay and stores which incidents it will send, leaving out those already replayed limit times.
 	// Stopped replays will skip the incidents that the new replay selects.
@@ -53,6 +53,9 @@ type Journal interface {
 	Skip(ctx context.Context, id string, log Log, skips []Skip) error
 	// Sent records that a replay has sent all its dead letters below an offset, except the skipped ones. It is idempotent.
 	Sent(ctx context.Context, id string, log Log, below int64) error
+	// Written records that a replay has sent some dead letters of an incomplete batch: those of the records, and those merged into
+	// them. It ignores those that are already sent or skipped.
+	Written(ctx context.Context, id string, log Log, records, merged []int64) error
 	// Alive records a heartbeat.
 	Alive(ctx context.Context, id string) error
 	End(ctx context.Context, id string, s ReplayState, why string) (Replay, error)
@@ -74,7 +77,7 @@ type SharedJournal interface {
 
 // MergeJournal is an optional interface of a Journal that keeps Replay.Merged.
 type MergeJournal interface {
-	// Merging records how many dead letters the transaction that starts at offset from will merge. They count once Sent
+	// Merging records how many dead letters the batch that starts at offset from will merge. They count once Sent
 	// passes that offset, also after a crash. resumes is as for SharedJournal.EndOwned.
 	Merging(ctx context.Context, id string, resumes int64, log Log, from, count int64) error
 }

@@ -10,7 +10,7 @@ import (
 	"delay-scheduler/delay"
 )
 
-// This file decides which dead letters of a transaction are merged, and in which order the rest are sent. The sender applies
+// This file decides which dead letters of a batch are merged, and in which order the rest are sent. The sender applies
 // it to records, and a plan to incidents.
 
 // identity says which record a dead letter is of, and where a replay sends it.
@@ -130,7 +130,7 @@ func (a identity) compareFailure(b identity) int {
 	return cmp.Or(a.compareKey(b), cmp.Compare(a.shared.Value().group, b.shared.Value().group))
 }
 
-// arrangement says how a transaction sends its dead letters, by their indexes.
+// arrangement says how a batch sends its dead letters, by their indexes.
 type arrangement struct {
 	order     []int         // those that are sent; nil: all, as they are
 	repeats   map[int][]int // those that are merged into each

@@ -32,7 +32,7 @@ type Plan struct {
 	// topic.
 	Problems []string `json:"problems,omitempty"`
 	// Warnings describe the records that would be skipped, reordered, out of order, repeated, delayed again or early, that lose
-	// their names, or whose target topic is uncertain or has a rate limit.
+	// their names, or whose target topic is uncertain, has a rate limit or needs transactions.
 	Warnings []string `json:"warnings,omitempty"`
 	// Differences lists what Request.Edit changes.
 	Differences []Difference `json:"differences,omitempty"`
@@ -68,8 +68,32 @@ func (o *Options) plan(ctx context.Context, c Cluster, r Request, bundles []Bund
 		return made, fmt.Errorf("check the replay's target topics: %w", brokerError{err})
 	}
 	made.Problems = problems
+	if err := made.warnOfTransactions(ctx, c); err != nil {
+		return made, fmt.Errorf("check the replay's target topics: %w", brokerError{err})
+	}
 	err = made.addControls(ctx, c.Controls)
 	return made, err
+}
+
+// warnOfTransactions names the targets that the replay writes to in transactions.
+func (p *Plan) warnOfTransactions(ctx context.Context, c Cluster) error {
+	if c.Transactional == nil || len(p.Problems) > 0 {
+		return nil
+	}
+	for _, t := range p.Targets {
+		if t.Name == unknownTarget || t.Name == doubtfulTarget {
+			continue
+		}
+		why, err := c.Transactional(ctx, t.Name)
+		if err != nil {
+			return err
+		}
+		if why != "" {
+			warning := fmt.Sprintf("%s is written in transactions, because %s: its consumers must read only committed records", t.Name, why)
+			p.Warnings = addWarnings(p.Warnings, []string{warning})
+		}
+	}
+	return nil
 }
 
 // planOf totals the selected incidents by topic, error class and target.

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,25 +65,43 @@ const (
 // It returns a RepeatError if Kafka no longer tells.
 func (j *replayJob) reconcile(ctx context.Context) error {
 	j.unrecorded.Store(true)
-	topics, err := j.topics(ctx)
+	all, err := j.shares(ctx) // One that has nothing left to send may still have an intent.
 	if err != nil {
 		return err
 	}
-	var shares []Share
-	found := foundCheckpoints{in: map[Log]bool{}}
-	for _, t := range topics {
-		shares = append(shares, t.shares...)
-		if err := j.recordCheckpoints(ctx, t, &found); err != nil {
-			return err
+	found := foundCheckpoints{in: map[Log]bool{}, gaps: map[Log]string{}}
+	intents := map[Checkpoint]Producer{}
+	for _, t := range byTopic(all) {
+		producer, checkpoints, err := j.acquire(ctx, t.topic, true)
+		if err != nil {
+			return fmt.Errorf("read the replay checkpoints of %s: %w", t.topic, err)
+		}
+		defer closeProducer(ctx, producer)
+		found.count += len(checkpoints)
+		for _, m := range checkpoints {
+			if err := j.recordCheckpoint(ctx, producer, t.log(m), m, &found); err != nil {
+				return err
+			}
+			if m.Replay == j.id && m.Intent != "" {
+				intents[m] = producer
+			}
 		}
 	}
-	inDoubt, err := j.findInDoubt(ctx, shares, found)
+	inDoubt, err := j.findInDoubt(ctx, slices.DeleteFunc(all, func(s Share) bool { return s.Waiting == 0 }), found)
 	if err != nil {
 		return err
 	}
-	cause := j.lostProgress(inDoubt)
+	cause := j.lostProgress(inDoubt, found.gaps)
+	if cause != "" && len(found.gaps) == 0 {
+		cause = cmp.Or(j.snapshot().MayRepeat, cause) // An earlier recovery knew more.
+	}
 	if err := j.recordReconciled(ctx, cause, inDoubt); err != nil {
 		return err
+	}
+	for m, producer := range intents {
+		if err := j.endIntent(ctx, producer, m); err != nil {
+			return err
+		}
 	}
 	j.unrecorded.Store(false)
 	if cause != "" {
@@ -91,34 +110,34 @@ func (j *replayJob) reconcile(ctx context.Context) error {
 	return nil
 }
 
-// foundCheckpoints says where Kafka has a checkpoint of any replay. An earlier replay's shows that this one has committed
+// foundCheckpoints says where Kafka has a checkpoint of any replay. An earlier replay's shows that this one has written
 // nothing there since.
 type foundCheckpoints struct {
-	in    map[Log]bool // the partitions that have dead letters to send
-	count int          // in all partitions of their topics
+	in    map[Log]bool   // the replay's partitions
+	count int            // in all partitions of their topics
+	gaps  map[Log]string // why the search for an intent's records may have missed some
 }
 
-func (j *replayJob) recordCheckpoints(ctx context.Context, t topicShares, found *foundCheckpoints) error {
-	producer, checkpoints, err := j.acquire(ctx, t.topic)
-	if err != nil {
-		return fmt.Errorf("read the replay checkpoints of %s: %w", t.topic, err)
+// recordCheckpoint marks as sent what a checkpoint shows. log is nil if the replay has no share of its partition.
+func (j *replayJob) recordCheckpoint(ctx context.Context, p Producer, log *Log, m Checkpoint, found *foundCheckpoints) error {
+	if log == nil {
+		return nil
 	}
-	closeProducer(ctx, producer)
-	found.count += len(checkpoints)
-	for _, m := range checkpoints {
-		log := t.log(m)
-		if log == nil {
-			continue
-		}
-		found.in[*log] = true
-		if m.Replay != j.id {
-			continue
-		}
-		if err := j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Sent(ctx, j.id, *log, m.Below) }); err != nil {
+	found.in[*log] = true
+	if m.Replay != j.id {
+		return nil
+	}
+	if m.Intent != "" { // First, because an intent that has outlasted some batches has merged dead letters into theirs.
+		gap, err := j.recoverIntent(ctx, p, *log, m)
+		if err != nil {
 			return err
 		}
+		if gap != "" {
+			found.gaps[*log] = gap
+			j.warn([]string{"records may be sent twice, because " + gap})
+		}
 	}
-	return nil
+	return j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Sent(ctx, j.id, *log, m.Below) })
 }
 
 // findInDoubt returns the shares of which a crashed process may have sent more than the journal and the checkpoints say.
@@ -144,6 +163,7 @@ func (j *replayJob) findInDoubt(ctx context.Context, shares []Share, found found
 	}
 	for _, s := range shares {
 		lost := missing(s) && (expired || slices.Contains(r.Recorded, s.Log))
+		lost = lost || found.gaps[s.Log] != ""
 		if !lost && !slices.Contains(r.InDoubt, s.Log) {
 			continue
 		}
@@ -191,7 +211,7 @@ func (j *replayJob) keptFor(ctx context.Context) (time.Duration, error) {
 }
 
 // lostProgress describes the shares that are in doubt. It returns "" if there are none.
-func (j *replayJob) lostProgress(inDoubt []Share) string {
+func (j *replayJob) lostProgress(inDoubt []Share, gaps map[Log]string) string {
 	if len(inDoubt) == 0 {
 		return ""
 	}
@@ -199,8 +219,9 @@ func (j *replayJob) lostProgress(inDoubt []Share) string {
 	if len(inDoubt) > 1 {
 		where = fmt.Sprintf("%d partitions, such as %s", len(inDoubt), where)
 	}
-	return fmt.Sprintf("the process of replay %s died, and Kafka has no record of how far it got in %s: the commits may have expired "+
-		"(offsets.retention.minutes) or been deleted, so its remaining dead letters may be sent twice", j.id, where)
+	why := cmp.Or(gaps[inDoubt[0].Log], "the commits may have expired (offsets.retention.minutes) or been deleted")
+	return fmt.Sprintf("the process of replay %s died, and Kafka has no record of how far it got in %s: %s, "+
+		"so its remaining dead letters may be sent twice", j.id, where, why)
 }
 
 func (j *replayJob) recordReconciled(ctx context.Context, mayRepeat string, inDoubt []Share) error {
@@ -234,10 +255,16 @@ func (j *replayJob) checkSameStore(ctx context.Context, t topicShares, checkpoin
 		if err != nil {
 			return err
 		}
-		if foreign {
-			cause := fmt.Sprintf("the last replay, %s, was made with another incident store, or this store was recreated, so its records may be sent twice", m.Replay)
-			return errors.Join(&RepeatError{Replay: j.id, Cause: cause}, j.recordReconciled(ctx, cause, nil))
+		var cause string
+		switch {
+		case foreign:
+			cause = fmt.Sprintf("the last replay, %s, was made with another incident store, or this store was recreated, so its records may be sent twice", m.Replay)
+		case m.Intent != "":
+			cause = fmt.Sprintf("the last replay, %s, was interrupted, and this store lacks what it wrote, so its records may be sent twice", m.Replay)
+		default:
+			continue
 		}
+		return errors.Join(&RepeatError{Replay: j.id, Cause: cause}, j.recordReconciled(ctx, cause, nil))
 	}
 	return nil
 }

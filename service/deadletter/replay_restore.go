@@ -24,6 +24,24 @@ func (j *replayJob) checkProgress(ctx context.Context, topic string, checkpoints
 	})
 }
 
+// refreshIntents reads Request.Checkpoints again where they have an intent, which a recovery may have ended since.
+func (r *Replayer) refreshIntents(ctx context.Context, req *Request) error {
+	var topics []Tally
+	for topic, checkpoints := range req.Checkpoints {
+		if slices.ContainsFunc(checkpoints, func(m Checkpoint) bool { return m.Intent != "" }) {
+			topics = append(topics, Tally{Name: topic})
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	fresh, err := r.readCheckpoints(ctx, topics)
+	for _, t := range topics {
+		req.Checkpoints[t.Name] = fresh[t.Name]
+	}
+	return err
+}
+
 // readCheckpoints returns Request.Checkpoints for a new replay of the topics. It asks Kafka only if a replay may be unfinished.
 func (r *Replayer) readCheckpoints(ctx context.Context, topics []Tally) (map[string][]Checkpoint, error) {
 	if r.cluster.Checkpoints == nil {

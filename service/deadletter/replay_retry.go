@@ -3,6 +3,7 @@ package deadletter
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"delay-scheduler/internal/base/wait"
@@ -20,6 +21,12 @@ func (r *Replayer) retry(ctx context.Context, retriable func(error) bool, call f
 			return err
 		}
 	}
+}
+
+// isRetriable reports whether a Producer's call may succeed if it is repeated as it is.
+func isRetriable(err error) bool {
+	final := []error{ErrReplaced, ErrInDoubt, ErrStuck, ErrNoTopic, ErrUnverifiable}
+	return !slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) })
 }
 
 // retryStore repeats call while the store is unavailable or its statements time out.

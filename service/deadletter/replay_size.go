@@ -49,12 +49,8 @@ func (s *sender) fitting(ctx context.Context, b *replayBatch) (int, error) {
 
 // leadingIdentical returns how many leading records of a batch are merged into one.
 func (b *replayBatch) leadingIdentical() int {
-	first := b.letters[0].id
 	n := 1
-	for first.known() && n < len(b.letters) {
-		if first.compareFailure(b.letters[n].id) != 0 || b.compareContent(0, n) != 0 {
-			break
-		}
+	for n < len(b.letters) && b.identical(0, n) {
 		n++
 	}
 	return n

@@ -367,7 +367,12 @@ func TestReplayCheckpointSurvivesTextRoundTrip(t *testing.T) {
 	read, err := ParseCheckpoint(3, 42, m.Text())
 	require.NoError(t, err)
 	require.Equal(t, m, read)
-	for _, text := range []string{"", "x", "replay=a", "replay=a topic=b", "other=a topic=AQIDAAAAAAAAAAAAAAAAAA"} {
+	m.Until, m.Intent = 50, `{"first":1}`
+	read, err = ParseCheckpoint(3, 42, m.Text())
+	require.NoError(t, err)
+	require.Equal(t, m, read)
+	const id = " topic=AQIDAAAAAAAAAAAAAAAAAA"
+	for _, text := range []string{"", "x", "replay=a", "replay=a topic=b", "replay=a" + intentPrefix + "x {}" + id, "replay=a" + intentPrefix + "1" + id, "other=a topic=AQIDAAAAAAAAAAAAAAAAAA"} {
 		_, err := ParseCheckpoint(0, 0, text)
 		require.Error(t, err, text)
 	}

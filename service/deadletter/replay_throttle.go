@@ -37,7 +37,7 @@ type TargetRules interface {
 type Throttle interface {
 	// Take returns how many of n waiting records may be sent to a target now, and counts them as in flight.
 	Take(ctx context.Context, target string, n int) (int, error)
-	// Settle reports that a transaction has ended, so the records that Take allowed are no longer in flight.
+	// Settle reports that a batch has ended, so the records that Take allowed are no longer in flight.
 	Settle()
 	// Current returns the pauses and rate limits that Take currently applies.
 	Current() TargetRules

@@ -30,7 +30,12 @@ type dlqEnv struct {
 
 func newDLQEnv(t *testing.T, extra ...string) *dlqEnv {
 	t.Helper()
-	a := &dlqEnv{testEnv: newTestEnv(t, testkafka.Need(t))}
+	return newDLQEnvOn(t, testkafka.Need(t), extra...)
+}
+
+func newDLQEnvOn(t *testing.T, b *testkafka.Cluster, extra ...string) *dlqEnv {
+	t.Helper()
+	a := &dlqEnv{testEnv: newTestEnv(t, b)}
 	dir := t.TempDir()
 	a.file = filepath.Join(dir, "dead-letters.db")
 	a.config = fmt.Sprintf("dead_letters:\n  topics: [\"%s-*dlq\"]\n  data_dir: %s\n", a.name, dir)

@@ -28,7 +28,11 @@ type dlqCLI struct {
 
 func newDLQCLI(t *testing.T, extra ...string) *dlqCLI {
 	t.Helper()
-	a := newDLQEnv(t, extra...)
+	return newDLQCLIOf(t, newDLQEnv(t, extra...))
+}
+
+func newDLQCLIOf(t *testing.T, a *dlqEnv) *dlqCLI {
+	t.Helper()
 	d := &dlqCLI{dlqEnv: a, settings: filepath.Join(t.TempDir(), "dlq.yaml")}
 	require.NoError(t, os.WriteFile(d.settings, []byte(a.testEnv.config(freeAddress(t), []string{a.config})), 0o600))
 	return d
@@ -98,12 +102,11 @@ func (w *testEnv) writeDeadLetters(origin string, n int) {
 	testkafka.ProduceTo(w.t, w.broker, records...)
 }
 
-// requireOnce checks that a read_committed consumer of a topic sees each number below n exactly once.
+// requireOnce checks that a read_uncommitted consumer of a topic sees each number below n exactly once.
 func (w *testEnv) requireOnce(suffix string, n int) {
 	w.t.Helper()
-	committed := kgo.FetchIsolationLevel(kgo.ReadCommitted())
-	recs := testkafka.ReadOn(w.t, w.broker, w.topic(suffix), n, waitTimeout, 3*time.Second, committed)
-	require.Len(w.t, recs, n, "records in %s", suffix)
+	recs := testkafka.ReadOn(w.t, w.broker, w.topic(suffix), n, waitTimeout, 3*time.Second, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
+	require.Equal(w.t, n, len(recs), "records in %s", suffix)
 	seen := make([]int, n)
 	for _, r := range recs {
 		seen[number(w.t, string(r.Value))]++

@@ -17,7 +17,7 @@ func TestF151SingleBrokerWithDefaultTransactionLog(t *testing.T) {
 	const setting = "transaction.state.log.replication.factor"
 	w := newTestEnv(t, testkafka.Start(t, testkafka.WithProperty(setting, "3"), testkafka.WithProperty("transaction.state.log.min.isr", "2")))
 	w.create("orders", "delay", "dlq")
-	w.produce(w.record("dlq", "", text("original-topic", w.topic("orders"))))
+	w.produce(w.record("dlq", "key", text("original-topic", w.topic("orders"))))
 	dir := t.TempDir()
 	file := filepath.Join(dir, "scheduler.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(w.config(freeAddress(t), []string{"dead_letters: {enabled: true, data_dir: " + dir + "}"})), 0o600))
@@ -28,9 +28,15 @@ func TestF151SingleBrokerWithDefaultTransactionLog(t *testing.T) {
 
 	out, err := run("check")
 	require.NoError(t, err, out)
-	require.Contains(t, out, setting+" is 3 and there are 1 brokers")
+	require.NotContains(t, out, setting)
 
-	out, err = run("dlq", "replay", "--scan", "--again", "--topic", w.topic("dlq"), "--yes")
+	replay := []string{"dlq", "replay", "--scan", "--again", "--topic", w.topic("dlq"), "--yes"}
+	out, err = run(replay...)
+	require.NoError(t, err, out)
+	testkafka.ReadExactly(t, w.broker, w.topic("orders"), 1)
+
+	w.createWith("compacted", 1, map[string]string{"cleanup.policy": "compact"})
+	out, err = run(append(replay, "--to", w.topic("compacted"))...)
 	require.Error(t, err)
-	require.Regexp(t, "scheduler: .*"+setting, out)
+	require.Regexp(t, "scheduler: .*"+setting+".*because it is compacted", out)
 }

@@ -131,6 +131,15 @@ func TestOtherGoClientsBehaveAsTheGuidesSay(t *testing.T) {
 		records := testkafka.ReadExactly(t, c, "unbalanced", 2)
 		require.NotEqual(t, records[0].Partition, records[1].Partition)
 	})
+	t.Run("kafka-go reads only the records of a replay", func(t *testing.T) {
+		c.CreateTopic("replayed", 1, nil)
+		c.CreateTopic("replayed-dlq", 1, nil)
+		testkafka.Produce(t, c, testkafka.Numbered("replayed-dlq", 0, 0, 3)...)
+		p.run(t, testproc.Scheduler(t), "dlq", "replay", "--brokers", c.Addrs()[0], "--scan", "--again", "--topic", "replayed-dlq", "--to", "replayed", "--yes")
+		require.Len(t, testkafka.ReadAll(t, c, "replayed", 3, patience, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 3)
+		testkafka.Produce(t, c, &kgo.Record{Topic: "replayed", Value: []byte("end")})
+		require.Equal(t, "0\n1\n2\n", p.run(t, "./clients", "replayed", c.Addrs()[0]))
+	})
 	t.Run("kafka-go delivers aborted records and markers", func(t *testing.T) {
 		c.CreateTopic("transactions", 1, nil)
 		w := testkafka.NewTxnWriter(t, c, "transactions")
@@ -142,6 +151,6 @@ func TestOtherGoClientsBehaveAsTheGuidesSay(t *testing.T) {
 		// The committed record is readable once its marker is written.
 		require.Len(t, testkafka.ReadAll(t, c, "transactions", 1, patience, kgo.FetchIsolationLevel(kgo.ReadCommitted())), 1)
 		testkafka.Produce(t, c, &kgo.Record{Topic: "transactions", Value: []byte("end")})
-		require.Equal(t, "0\n1\n2\n3\n", p.run(t, "./clients", "read-committed", c.Addrs()[0]), "a correct client reads only offset 2")
+		require.Equal(t, "0\n1\n2\n3\n", p.run(t, "./clients", "transactions", c.Addrs()[0]), "a correct client reads only offset 2")
 	})
 }

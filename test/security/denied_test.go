@@ -148,15 +148,15 @@ func (d denials) search(t *testing.T, console browser) {
 func (d denials) replay(t *testing.T) {
 	const replay = "dlq replay orders-dlq/0/0 --scan --again --yes"
 	d.broker.Grant(testkafka.Access{User: asOperator, Group: "shop.dead-letters", Operation: kadm.OpRead})
-	d.expect(t, asOperator, "check -o json", 1, "dead letters cannot be replayed to it", "group shop.replay", "transactional-id shop.replay.*")
+	d.expect(t, asOperator, "check -o json", 1, "dead letters cannot be replayed to it", "group shop.replay", "group shop.replay.owner")
 	d.expect(t, asOperator, replay, 1, "grant Write on topic orders-delay")
 	d.grant(asOperator, kadm.OpWrite, "orders-delay")
-	d.expect(t, asOperator, replay, 1, "grant Write on transactional-id shop.replay.orders-dlq")
-	d.broker.Grant(testkafka.Access{User: asOperator, TransactionalID: "shop.replay.", Prefixed: true, Operation: kadm.OpWrite})
-	for _, next := range []kadm.ACLOperation{kadm.OpDescribe, kadm.OpRead} {
-		d.expect(t, asOperator, replay, 1, "grant Read on group shop.replay.scan")
-		d.broker.Grant(testkafka.Access{User: asOperator, Group: "shop.replay", Prefixed: true, Operation: next})
+	for next, missing := range []string{"shop.replay.scan", "shop.replay.owner"} {
+		d.expect(t, asOperator, replay, 1, "grant Read on group "+missing)
+		d.broker.Grant(testkafka.Access{User: asOperator, Group: "shop.replay", Prefixed: true, Operation: []kadm.ACLOperation{kadm.OpDescribe, kadm.OpRead}[next]})
 	}
+	d.expect(t, asOperator, replay, 1, "grant Write on transactional-id shop.replay.orders-dlq", "lacks DescribeConfigs")
+	d.grant(asOperator, kadm.OpDescribeConfigs, "orders-delay")
 	d.expect(t, asOperator, replay, 0, "1 of 1 dead letter sent")
 	out, _ := d.run(t, asOperator, "check -o json")
 	require.NotContains(t, out, "be replayed")

@@ -49,16 +49,15 @@ func newReplay(open Opener) *cobra.Command {
 		Use:   "replay [GROUP... | RECORD... | TOPIC...]",
 		Short: "Send dead letters back for processing",
 		Long: `Replay dead letters, oldest first, each one once. After Ctrl-C or a crash, --resume continues without
-repeating or skipping a record. Consumers must use isolation.level=read_committed, or they may also
-see records from aborted transactions. Keys, values and application headers are unchanged, unless
+repeating or skipping a record. Keys, values and application headers are unchanged, unless
 --precheck edits them. Records dead-lettered after the replay starts are not included.
 
-Within a transaction, a key's records go in their original order, and identical dead letters of one
+Within a batch, a key's records go in their original order, and identical dead letters of one
 record are merged. Delayed records keep their dead-letter order, and lose their names. One that failed
 on sending is due at once.
 
-Resume a crashed replay within the brokers' offsets.retention.minutes. After that, Kafka no longer
-tells what it had sent, and --resume requires --again.
+Resume a crashed replay within the brokers' offsets.retention.minutes and the target's retention.
+After that, Kafka no longer tells what it had sent, and --resume requires --again.
 
 The command shows a plan and asks for confirmation. --dry-run only shows the plan. It warns of records
 that are reordered or out of order, as --rate can cause, are repeated, wait again or lose their names.

@@ -71,6 +71,7 @@ func (g *gatherer) replayAccess(ctx context.Context) error {
 	c := g.config
 	g.needGroup(ctx, setup.DLQGroup(c), "the DLQ service reads no dead letters")
 	g.needGroup(ctx, setup.ReplayGroup(c), noReplay)
+	g.needGroup(ctx, setup.ReplayOwnerGroup(c), noReplay)
 	for _, s := range g.facts.Sources {
 		g.need(s.Rights, acl.Write, acl.Topic, s.Name, "dead letters cannot be replayed to it, such as those that the scheduler wrote")
 	}
@@ -88,14 +89,31 @@ func (g *gatherer) replayAccess(ctx context.Context) error {
 	}
 	g.need(topicRights(states[c.StateTopic()]), acl.Read, acl.Topic, c.StateTopic(), "replays are refused, because they cannot see pauses")
 
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	prefix := setup.ReplayGroup(c) + "."
-	err = g.admin.ProbeTransactions(ctx, prefix+probeSuffix, produce.DefaultTransactionTimeout)
-	if err != nil {
-		g.need(preflight.Rights{Known: connection.IsForbidden(err), Err: ErrText(err)}, acl.Write, acl.TransactionalID, prefix+"*", noReplay)
+	transactional := c.ExactlyOnce()
+	for _, t := range g.facts.Targets {
+		if !c.ExactlyOnce() {
+			g.need(t.Rights, acl.Read, acl.Topic, t.Name, "replays to it use transactions, so its consumers must read only committed records")
+		}
+		searchable := t.Rights.Has("READ") && t.Rights.Has("DESCRIBE_CONFIGS")
+		compacted := strings.Contains(t.Configs["cleanup.policy"], "compact")
+		if compacted || t.Rights.Known && !searchable {
+			transactional = true
+		}
+	}
+	if transactional {
+		g.replayTransactions(ctx)
 	}
 	return nil
+}
+
+func (g *gatherer) replayTransactions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	prefix := setup.ReplayGroup(g.config) + "."
+	if err := g.admin.ProbeTransactions(ctx, prefix+probeSuffix, produce.DefaultTransactionTimeout); err != nil {
+		rights := preflight.Rights{Known: connection.IsForbidden(err), Err: ErrText(err)}
+		g.need(rights, acl.Write, acl.TransactionalID, prefix+"*", "no dead letter can be replayed under exactly-once, or to a compacted or unreadable target")
+	}
 }
 
 var noRights = preflight.Rights{Known: true}

@@ -84,6 +84,13 @@ type AccessRule struct {
 	Why       string `json:"why"`
 }
 
+// The reasons for the ACLs of replays.
+const (
+	WhyReplayReads     = "an interrupted replay looks up what it has written"
+	WhyReplayDescribes = "a replay reads its target's cleanup policy"
+	WhyReplayTransacts = "a replay uses transactions under exactly-once, and for a target that is compacted or unreadable"
+)
+
 // Access returns the minimal ACLs that the service needs. READ and WRITE imply DESCRIBE.
 func Access(r AccessRequest) []AccessRule {
 	var rules []AccessRule
@@ -122,11 +129,17 @@ func Access(r AccessRequest) []AccessRule {
 		}
 	}
 	if r.Replays != "" {
-		const why = "dead letters are replayed, to the topics above"
-		add(Resource{"group", r.Replays, prefixed}, "Read", why) // prefixed, because a replay without the DLQ store uses a second group
-		add(Resource{"transactional-id", r.Replays + ".", prefixed}, "Write", why)
+		// It is prefixed, because replays use further groups.
+		add(Resource{"group", r.Replays, prefixed}, "Read", "dead letters are replayed, to the topics above")
+		add(Resource{"transactional-id", r.Replays + ".", prefixed}, "Write", WhyReplayTransacts)
 		for _, t := range r.Targets {
-			add(t, "DescribeConfigs", "a replay reads its target's size limit")
+			add(t, "DescribeConfigs", WhyReplayDescribes)
+			if t.Name != "*" { // Reading every topic is too much to ask.
+				add(t, "Read", WhyReplayReads)
+			}
+		}
+		for _, s := range r.Sources {
+			add(s, "DescribeConfigs", WhyReplayDescribes)
 		}
 	}
 	if r.Old {

@@ -58,12 +58,16 @@ func TestACLsGrantOnlyWhatIsNeeded(t *testing.T) {
 
 func TestACLsCoverDLQService(t *testing.T) {
 	r := AccessRequest{Group: "g", Sources: resources("a-delay"), DeadLetters: resources("a-dlq"), Desk: "g.dead-letters", Replays: "g.replay"}
+	r.Targets = resources("a")
 	require.Equal(t, []string{
-		"Read group g literal", "Read topic a-delay literal", "Write topic a-dlq literal",
+		"Read group g literal", "Read topic a-delay literal", "Write topic a literal", "Write topic a-dlq literal",
 		"Read group g.dead-letters literal", "Read topic a-dlq literal",
 		"Read group g.replay prefixed", "Write transactional-id g.replay. prefixed",
+		"DescribeConfigs topic a literal", "Read topic a literal", "DescribeConfigs topic a-delay literal",
 	}, said(Access(r)))
-	require.Contains(t, Access(r)[6].Command("b:1", "", "User:a"), "--transactional-id g.replay. --resource-pattern-type prefixed")
+	require.Contains(t, Access(r)[7].Command("b:1", "", "User:a"), "--transactional-id g.replay. --resource-pattern-type prefixed")
+	r.Targets = resources("*")
+	require.NotContains(t, said(Access(r)), "Read topic * literal")
 }
 
 func TestACLsIncludeIdempotentWriteAndPreflightPermissions(t *testing.T) {

@@ -47,3 +47,6 @@ func DLQGroup(c *config.Config) string { return c.Group.ID + ".dead-letters" }
 // ReplayGroup returns the consumer group whose offsets record the progress of dead-letter replays. It has no
 // members.
 func ReplayGroup(c *config.Config) string { return c.Group.ID + ".replay" }
+
+// ReplayOwnerGroup returns the consumer group whose commits say which process may replay a dead-letter topic.
+func ReplayOwnerGroup(c *config.Config) string { return ReplayGroup(c) + ".owner" }

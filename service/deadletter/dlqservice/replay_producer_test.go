@@ -27,6 +27,7 @@ func TestReplayCommitsRecordsAndProgressInOneTransaction(t *testing.T) {
 		b.CreateTopic(origin, 1, map[string]string{"max.message.bytes": "2000"})
 		b.CreateTopic(letters, 2, nil)
 		c := settings(t, b.Addrs()...)
+		c.Delivery = "exactly-once"
 		cluster, err := replayCluster(c, setup.ReplayGroup(c), zaptest.NewLogger(t))
 		require.NoError(t, err)
 		defer cluster.Close()
@@ -36,7 +37,9 @@ func TestReplayCommitsRecordsAndProgressInOneTransaction(t *testing.T) {
 			t.Cleanup(func() { _ = o.Close(t.Context()) })
 			return o
 		}
-		record := func(topic, value string) delay.Outgoing { return delay.Outgoing{Topic: topic, Value: []byte(value)} }
+		record := func(topic, value string) delay.Outgoing {
+			return delay.Outgoing{Topic: topic, Value: []byte(value), Tag: new(delay.Position)}
+		}
 		mark := deadletter.Checkpoint{Partition: 1, Below: 7, Replay: "r", TopicID: offset.TopicID{1}}
 
 		first := open()

@@ -142,8 +142,8 @@ func (s *Store) Outcomes(ctx context.Context, p delay.Position, limit int) (outc
 		if err != nil {
 			return err
 		}
-		q := sqlf("select r.name, t.state = ?, t.state = ? and t.off < "+done+", t.again <> 0 from item t join replay r on r.id = t.replay"+
-			" where t.log = ? and t.off = ? order by t.replay desc limit ?", skipped, taken, at.log, at.off, limit)
+		q := sqlf("select r.name, t.state = ?, "+wasSent+", t.again <> 0 from item t join replay r on r.id = t.replay"+
+			" where t.log = ? and t.off = ? order by t.replay desc limit ?", skipped, at.log, at.off, limit)
 		outcomes, err = all(ctx, t, q, func(row *sql.Rows) (o deadletter.Outcome, err error) {
 			err = row.Scan(&o.Replay.ID, &o.Skipped, &o.Sent, &o.DiedAgain)
 			return o, err

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,12 +11,16 @@ import (
 	"delay-scheduler/service/deadletter"
 )
 
-// These are the stored states of a dead letter that a replay has selected (column item.state). There is no state "sent", so that
-// sending need not update every row. A "taken" row counts as sent once the replay's progress (column share.done) passes its offset.
+// These are the stored states of a dead letter that a replay has selected (column item.state). Sending does not update every
+// row: a "taken" row counts as sent once the replay's progress (column share.done) passes its offset.
 const (
 	taken   = 0
 	skipped = 1
+	written = 2 // sent in a batch that was not completed
 )
+
+// wasSent is an SQL condition on the table "item", aliased as t.
+var wasSent = fmt.Sprintf("(t.state = %d or t.state = %d and t.off < %s)", written, taken, done)
 
 // replayItem is a dead letter that a replay has sent or is still sending. A record that is still being sent is included because
 // it can fail again before the replay has recorded it as sent.
@@ -77,9 +82,9 @@ func linkSome(ctx context.Context, t *txn, logs []int64, back []*incoming) error
 
 // replayItems returns, by offset, the replays that have sent or are sending the given dead letters, oldest first.
 func replayItems(ctx context.Context, t *txn, logs, offsets []int64) (map[int64][]*replayItem, error) {
-	items, err := all(ctx, t, sqlf("select t.replay, t.log, t.off, r.began, case when t.off < s.done then 1 else 0 end, t.again"+
-		" from item t join replay r on r.id = t.replay join share s on s.replay = t.replay and s.log = t.log"+
-		" where t.log in "+ids(logs)+" and t.off in "+ids(offsets)+" and t.state = ? and (t.off < s.done or r.state = ?) order by t.replay",
+	items, err := all(ctx, t, sqlf("select t.replay, t.log, t.off, r.began, case when "+wasSent+" then 1 else 0 end, t.again"+
+		" from item t join replay r on r.id = t.replay"+
+		" where t.log in "+ids(logs)+" and t.off in "+ids(offsets)+" and ("+wasSent+" or t.state = ? and r.state = ?) order by t.replay",
 		taken, string(deadletter.ReplayRunning)),
 		func(row *sql.Rows) (s *replayItem, err error) {
 			s = new(replayItem)

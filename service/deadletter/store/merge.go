@@ -13,7 +13,7 @@ type merges struct {
 	Unsent []unsentMerge `json:"unsent,omitempty"`
 }
 
-// unsentMerge counts those of one transaction that is not yet recorded as sent.
+// unsentMerge counts those of one batch that is not yet recorded as sent.
 type unsentMerge struct {
 	Log   int64 `json:"log"`
 	From  int64 `json:"from"`
@@ -39,7 +39,7 @@ func (s *Store) Merging(ctx context.Context, id string, resumes int64, log deadl
 	})
 }
 
-// countMerges counts the merged dead letters of a partition's transactions below an offset as sent.
+// countMerges counts the merged dead letters of a partition's batches below an offset as sent.
 func countMerges(ctx context.Context, t *txn, id string, log, below int64) error {
 	a, err := loadReplay(ctx, t, id)
 	if err != nil || len(a.merges.Unsent) == 0 {

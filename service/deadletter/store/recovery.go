@@ -62,7 +62,7 @@ func (s *Store) Reconciled(ctx context.Context, id string, resumes int64, mayRep
 			}
 			a.recovery.InDoubt = append(a.recovery.InDoubt, row)
 		}
-		a.merges.Unsent = nil // Their transactions did not commit.
+		a.merges.Unsent = nil // Their batches were not completed.
 		return a.saveRequest(ctx, t)
 	})
 }

@@ -220,35 +220,80 @@ func (s *Store) Sent(ctx context.Context, id string, log deadletter.Log, below i
 		if err != nil || below <= p.done {
 			return err
 		}
-		these := func(q *query) {
-			q.add("replay = ? and log = ? and off >= ? and off < ? and state = ?", p.replay, p.log, p.done, below, taken)
-		}
-		q := sqlf("select count(*), cast(coalesce(sum(again), 0) as bigint) from item where ")
-		these(q)
-		var n, again int64
-		if err := one(ctx, t, q, &n, &again); err != nil {
+		if _, err := p.markSent(ctx, t, p.done, below, ""); err != nil {
 			return err
 		}
-		_, _, err = move(ctx, t, func(q *query) {
-			// The bounds on i.off repeat those of the subquery. Without them, the database would read all incidents of the partition.
-			q.add("i.log = ? and i.off >= ? and i.off < ? and i.off in (select off from item where ", p.log, p.done, below)
-			these(q)
-			q.add(")")
-		}, code(deadletter.Replayed), &p.decision)
+		if _, err := do(ctx, t, sqlf("update share set done = ? where replay = ? and log = ?", below, p.replay, p.log)); err != nil {
+			return err
+		}
+		return countMerges(ctx, t, id, p.log, below)
+	})
+}
+
+// Written implements deadletter.Journal.
+func (s *Store) Written(ctx context.Context, id string, log deadletter.Log, records, merged []int64) error {
+	return s.write(ctx, "record a replay's sent records", func(t *txn) error {
+		p, err := loadShare(ctx, t, id, log)
 		if err != nil {
 			return err
 		}
-		for _, q := range []*query{
-			sqlf("update share set done = ? where replay = ? and log = ?", below, p.replay, p.log),
-			sqlf("update replay set died_again = died_again + ? where id = ?", again, p.replay),
-		} {
-			if _, err := do(ctx, t, q); err != nil {
-				return err
-			}
-		}
-		if err := countMerges(ctx, t, id, p.log, below); err != nil {
+		if _, err := p.markWritten(ctx, t, records); err != nil {
 			return err
 		}
-		return countItems(ctx, t, p.replay, p.log, "sent", n)
+		n, err := p.markWritten(ctx, t, merged)
+		if err != nil || n == 0 {
+			return err
+		}
+		a, err := loadReplay(ctx, t, id)
+		if err != nil {
+			return err
+		}
+		a.merges.Sent += n
+		return a.saveRequest(ctx, t)
 	})
+}
+
+// markWritten marks the unsent items among the offsets as sent, and returns their number.
+func (p *replayShare) markWritten(ctx context.Context, t *txn, offsets []int64) (total int64, err error) {
+	for some := range slices.Chunk(slices.Sorted(slices.Values(offsets)), skipsAtOnce) {
+		from := max(some[0], p.done)
+		among := " and off in " + ids(some)
+		n, err := p.markSent(ctx, t, from, some[len(some)-1]+1, among)
+		if err != nil {
+			return 0, err
+		}
+		_, err = do(ctx, t, sqlf("update item set state = ? where replay = ? and log = ? and off >= ? and state = ?"+among, written, p.replay, p.log, from, taken))
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
+}
+
+// markSent updates the incidents and the counts for the unsent items in a range of offsets, and returns their number. The SQL text
+// among may narrow the range. The caller must then keep the items from counting as unsent.
+func (p *replayShare) markSent(ctx context.Context, t *txn, from, below int64, among string) (int64, error) {
+	these := func(q *query) {
+		q.add("replay = ? and log = ? and off >= ? and off < ? and state = ?"+among, p.replay, p.log, from, below, taken)
+	}
+	q := sqlf("select count(*), cast(coalesce(sum(again), 0) as bigint) from item where ")
+	these(q)
+	var n, again int64
+	if err := one(ctx, t, q, &n, &again); err != nil {
+		return 0, err
+	}
+	_, _, err := move(ctx, t, func(q *query) {
+		// The bounds on i.off repeat those of the subquery. Without them, the database would read all incidents of the partition.
+		q.add("i.log = ? and i.off >= ? and i.off < ? and i.off in (select off from item where ", p.log, from, below)
+		these(q)
+		q.add(")")
+	}, code(deadletter.Replayed), &p.decision)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := do(ctx, t, sqlf("update replay set died_again = died_again + ? where id = ?", again, p.replay)); err != nil {
+		return 0, err
+	}
+	return n, countItems(ctx, t, p.replay, p.log, "sent", n)
 }

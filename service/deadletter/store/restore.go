@@ -108,7 +108,7 @@ func endedShares(ctx context.Context, t *txn, id int64) ([]endedShare, error) {
 	})
 }
 
-// checkpointIn returns the offset of the share's checkpoint among those of its topic, or 0.
+// checkpointIn returns the offset below which the share's checkpoint, among those of its topic, says that records may be sent, or 0.
 func (s *endedShare) checkpointIn(checkpoints []deadletter.Checkpoint) int64 {
 	i := slices.IndexFunc(checkpoints, func(m deadletter.Checkpoint) bool {
 		inPartition := m.Partition == s.partition.Partition && m.TopicID.Matches(s.partition.TopicID)
@@ -117,5 +117,5 @@ func (s *endedShare) checkpointIn(checkpoints []deadletter.Checkpoint) int64 {
 	if i < 0 {
 		return 0
 	}
-	return checkpoints[i].Below
+	return max(checkpoints[i].Below, checkpoints[i].Until)
 }

@@ -189,7 +189,7 @@ func (r *storedRun) link(ctx context.Context, t *txn, d *incoming, source int64)
 	s := replayItem{replay: r.replay, log: r.log, off: source}
 	var key []byte
 	var replays int32
-	err := one(ctx, t, sqlf("select i.key, i.replays, t.off < "+done+", t.again <> 0 from item t join incident i on i.log = t.log and i.off = t.off"+
+	err := one(ctx, t, sqlf("select i.key, i.replays, "+wasSent+", t.again <> 0 from item t join incident i on i.log = t.log and i.off = t.off"+
 		" where t.replay = ? and t.log = ? and t.off = ?", s.replay, s.log, s.off), &key, &replays, &s.sent, &s.again)
 	switch {
 	case errors.Is(err, deadletter.ErrUnknown):

@@ -280,7 +280,7 @@ def transaction(*values, partition=0):
 
 
 def markers(**options):
-    """A replay writes in transactions, and each ends with a marker that takes an offset."""
+    """Each transaction ends with a marker that takes an offset."""
     reader = Consumer({**group, "enable.auto.commit": False})
     transaction("a", "b").commit_transaction(PATIENCE)
     transaction("earlier", partition=1).commit_transaction(PATIENCE)
