@@ -99,7 +99,7 @@ func (r *reporter) Report() *status.Report {
 	h := a.health.now()
 	report := &status.Report{
 		DLQOnly: a.dlqOnly, Host: r.host, Listen: a.Address(), Version: a.version, Started: a.started, Store: a.dlq.StoreID(),
-		Ready: h.Ready, NotReady: h.Why, Troubles: h.Degraded,
+		Ready: h.Ready, NotReady: h.Why, Troubles: h.Degraded, Lowered: a.lowered,
 	}
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
 		backlog, err := a.dlq.Backlog()

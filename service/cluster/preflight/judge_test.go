@@ -212,7 +212,7 @@ func TestCheckReportsEachProblemWithAFix(t *testing.T) {
 		"commits of others": {IDCommits, "orders-delay/3", Warn, "the commits of 2 partitions were not written by the scheduler: another program's", func(f *Facts) {
 			f.Sources[0].Foreign = map[int32]string{5: "x", 3: "another program's"}
 		}},
-		"container too small": {IDMemory, "this machine", Fail, "448MiB (1.2 x memory.budget + memory.max_in_flight + fixed overhead), and the container limit is 256MiB", func(f *Facts) { f.Machine.MemoryLimit = 256 << 20 }},
+		"container too small": {IDMemory, "this machine", Fail, "fixed overhead), and the container limit is 96MiB", func(f *Facts) { f.Machine.MemoryLimit = 96 << 20 }},
 		"go limit too small":  {IDMemory, "GOMEMLIMIT", Warn, "it is 100MiB", func(f *Facts) { f.Machine.GoLimit = 100 << 20 }},
 		"go limit too large":  {IDMemory, "GOMEMLIMIT", Warn, "above the container", func(f *Facts) { f.Machine.GoLimit = 2 << 30 }},
 	} {

@@ -20,13 +20,19 @@ func memoryFinding(t *testing.T, c *config.Config, limit int64) Finding {
 	return only(t, Judge(f), IDMemory, "this machine")
 }
 
-func TestMemoryRemedyLeavesATenthAndSuggestsOnlyAValidBudget(t *testing.T) {
+func TestLoweredBudgetIsANoteAndOnlyALimitForNoBudgetFails(t *testing.T) {
 	c := config.Default()
-	require.Equal(t, "raise the limit to 464MiB, or lower memory.budget to 100MiB", memoryFinding(t, c, 256<<20).Do)
-	require.Equal(t, "raise the limit to 464MiB", memoryFinding(t, c, 160<<20).Do, "a budget below memory.max_in_flight")
+	require.False(t, memoryFinding(t, c, 512<<20).Note)
 
-	c.Memory.MaxInFlight = 1 << 20
-	require.Equal(t, "raise the limit to 432MiB", memoryFinding(t, c, 96<<20).Do, "a budget below the minimum")
+	lowered := memoryFinding(t, c, 256<<20)
+	require.Equal(t, Pass, lowered.Severity)
+	require.True(t, lowered.Note)
+	require.Contains(t, lowered.Found, "lowers memory.budget from 256MiB to 100MiB")
+	require.Equal(t, "for the whole budget, raise the limit to 464MiB", lowered.Do)
+
+	tooSmall := memoryFinding(t, c, 96<<20)
+	require.Equal(t, Fail, tooSmall.Severity)
+	require.Equal(t, "raise the limit to 464MiB", tooSmall.Do)
 }
 
 func TestMemoryFindingNamesTheShareOfSchedules(t *testing.T) {
@@ -37,6 +43,7 @@ func TestMemoryFindingNamesTheShareOfSchedules(t *testing.T) {
 
 	require.Equal(t, Fail, got.Severity)
 	require.Contains(t, got.Found, "134.1MiB for schedules")
-	require.Regexp(t, "raise the limit to 624MiB.*schedules.max_count", got.Do)
+	require.Regexp(t, "raise the limit to 624MiB, or lower memory.budget to 182MiB.*schedules.max_count", got.Do)
+	require.NotContains(t, memoryFinding(t, c, 300<<20).Do, "memory.budget", "a budget below memory.max_in_flight")
 	require.Equal(t, Pass, memoryFinding(t, c, 624<<20).Severity)
 }

@@ -124,10 +124,34 @@ func ContainerLimit(need int64) int64 {
 // usable returns the largest need that leaves a container its tenth.
 func usable(containerLimit int64) int64 { return containerLimit / 11 * 10 }
 
-// BudgetWithin returns the largest memory.budget, in whole MiB, that fits a container limit. need is the MemoryNeed with the present
-// budget. ok is false if no valid budget fits.
-func BudgetWithin(containerLimit, need, budget, maxInFlight int64) (fitting int64, ok bool) {
-	rest := need - budget - budget/5
-	fitting = (usable(containerLimit) - rest) * 5 / 6 >> 20 << 20
-	return fitting, fitting >= max(config.LeastBudget, maxInFlight)
+// Sizes are memory.budget and memory.max_in_flight, and the memory that a process needs with them.
+type Sizes struct{ Budget, MaxInFlight, Need int64 }
+
+// Within returns s if its need fits a container limit, of which 0 means none. Otherwise it lowers the budget, in whole MiB, until
+// the container has its tenth to spare. It stops at the least valid budget, so the result may still not fit.
+func (s Sizes) Within(containerLimit int64) Sizes {
+	if containerLimit == 0 || s.Need <= containerLimit {
+		return s
+	}
+	rest := s.Need - s.Budget - s.Budget/5 - s.MaxInFlight
+	room := usable(containerLimit) - rest
+	// MaxInFlight may not exceed the budget. Where it would, it is lowered too, and the two take 2.2 budgets.
+	budget := max((room-s.MaxInFlight)*5/6, room*5/11, config.LeastBudget)
+	budget = min(budget>>20<<20, s.Budget)
+	inFlight := min(s.MaxInFlight, budget)
+	return Sizes{Budget: budget, MaxInFlight: inFlight, Need: rest + budget + budget/5 + inFlight}
+}
+
+// FitContainer returns c with the memory settings that a container limit allows. It leaves out the memory for schedules, as
+// MemoryWithin does.
+func FitContainer(c *config.Config, containerLimit int64) *config.Config {
+	need := MemoryNeed(c, 0) - ScheduleMemory(c, 0)
+	sizes := Sizes{Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), Need: need}.Within(containerLimit)
+	if sizes.Need == need {
+		return c
+	}
+	fitted := *c
+	fitted.Memory.Budget = config.Bytes(sizes.Budget)
+	fitted.Memory.MaxInFlight = config.Bytes(sizes.MaxInFlight)
+	return &fitted
 }

@@ -39,3 +39,33 @@ func TestOnlyTheMemoryForSchedulesYieldsToTheContainer(t *testing.T) {
 	require.Equal(t, without, MemoryWithin(c, 0, 64<<20))
 	require.Equal(t, without, MemoryWithin(c, 12, 64<<20))
 }
+
+func TestBudgetIsLoweredToFitTheContainer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		limit, budget, inFlight config.Bytes // MiB
+		dlq, schedules          bool
+	}{
+		"no limit":                      {limit: 0, budget: 293, inFlight: 32},
+		"the chart":                     {limit: 560, budget: 293, inFlight: 32},
+		"the chart with DLQ service":    {limit: 560, budget: 293, inFlight: 32, dlq: true},
+		"schedules do not count":        {limit: 560, budget: 293, inFlight: 32, schedules: true},
+		"too small":                     {limit: 400, budget: 209, inFlight: 32},
+		"too small, with schedules":     {limit: 400, budget: 209, inFlight: 32, schedules: true},
+		"too small, with DLQ service":   {limit: 400, budget: 129, inFlight: 32, dlq: true},
+		"too small for max_in_flight":   {limit: 128, budget: 16, inFlight: 16},
+		"too small for the least valid": {limit: 64, budget: 8, inFlight: 8},
+	} {
+		c := config.Default()
+		c.Memory.Budget = 293 << 20
+		c.DeadLetters.Enabled = tt.dlq
+		if tt.schedules {
+			c.Schedules.Topics = []string{"orders-schedule"}
+		}
+		got := FitContainer(c, int64(tt.limit<<20))
+		require.Equal(t, tt.budget<<20, got.Memory.Budget, name)
+		require.Equal(t, tt.inFlight<<20, got.Memory.MaxInFlight, name)
+		require.NoError(t, got.Validate(), name)
+		require.Equal(t, Announcement(c), Announcement(got), "members with other limits must not seem to differ: %s", name)
+		require.Same(t, got, FitContainer(got, int64(tt.limit<<20)), name)
+	}
+}

@@ -60,6 +60,7 @@ type body struct {
 	Troubles     []kafkaio.Trouble     `json:"degraded,omitempty"`
 	Used         int64                 `json:"used_bytes"`
 	Budget       int64                 `json:"budget_bytes"`
+	Lowered      string                `json:"budget_lowered,omitempty"`
 	Recent       []int64               `json:"recent"` // the counts of the most recent period, encoded by periodRow
 	Partitions   []partitionRows       `json:"partitions,omitempty"`
 	Forecast     *forecastBody         `json:"forecast,omitempty"`
@@ -181,7 +182,7 @@ func clean(text string, limit int) string {
 // cleanText applies clean to all text in b, in place.
 func (b *body) cleanText() {
 	names := []*string{&b.Host, &b.Listen, &b.Version, &b.Store}
-	texts := []*string{&b.NotReady, &b.Cache.Failure, &b.Cache.Shortage}
+	texts := []*string{&b.NotReady, &b.Lowered, &b.Cache.Failure, &b.Cache.Shortage}
 	if d := b.DeadLetters; d != nil {
 		texts = append(texts, &d.Err, &d.Behind)
 	}

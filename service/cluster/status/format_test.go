@@ -50,7 +50,7 @@ func fullReport() *Report {
 	return &Report{
 		Group: "g", Process: "p", Member: "m", Generation: 3, Host: "h", Listen: ":1", Version: "1", Started: at.Add(-time.Hour), At: at,
 		Store: "s", DeadLetters: &DeadLetters{Open: 2, Groups: 1, Err: "e", Behind: "b"}, NotReady: "why", NoSources: true,
-		Troubles: []kafkaio.Trouble{{Reason: "fetch", Subject: "a-delay/0", Detail: "<b>"}}, Used: 1, Budget: 2,
+		Troubles: []kafkaio.Trouble{{Reason: "fetch", Subject: "a-delay/0", Detail: "<b>"}}, Used: 1, Budget: 2, Lowered: "to 2",
 		Partitions: []Partition{{Topic: "a-delay", Phase: "running", Progress: "exact"}, {
 			Topic: "a-delay", Partition: 1, Phase: "held", Progress: "loading", Pending: 7, Overdue: 2, OverdueFor: time.Minute, Limited: 1, Bytes: 9,
 			Committed: -1, LogEnd: 8, AtRisk: 1, Refused: 2, Margin: -time.Hour, MarginKnown: true, Rebuilding: true, RebuildShare: 0.5, RebuildRecords: 6,

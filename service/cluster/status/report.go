@@ -45,7 +45,8 @@ type Report struct {
 	NoSources bool   // no topic matches the configured sources
 	Troubles  []kafkaio.Trouble
 
-	Used, Budget int64 // the use of memory.budget and its limit, in bytes
+	Used, Budget int64  // the use of memory.budget and its limit, in bytes
+	Lowered      string // how memory.budget was lowered to fit the container; empty if it was not
 	Partitions   []Partition
 	Forecast     *figures.Forecast // the pending records, counted by due time; nil if not known
 	// Recent covers about the last minute, and Total the time since the start.
