@@ -6,7 +6,7 @@ config:
   targets:
     allow: [orders, orders-*-redelivery]
 topics:
-  create: [{name: orders, partitions: 12, replication: 3}]
+  create: [{name: orders, partitions: 12, replication: 3, groups: [billing]}]
 # A checksum would not follow edits of configmap.yaml.
 restartOnConfigChange: false
 token: {existingSecret: delay-scheduler-token}

@@ -5,9 +5,9 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: delay-scheduler-topics-ef2bb756
+  name: delay-scheduler-topics-ce0d561c
   labels:
-    app.kubernetes.io/name: delay-scheduler-topics-ef2bb756
+    app.kubernetes.io/name: delay-scheduler-topics-ce0d561c
 spec:
   # About 20 minutes of attempts, for brokers that are installed at the same time.
   backoffLimit: 8
@@ -28,7 +28,7 @@ spec:
       containers:
         - name: scheduler
           image: "registry.example.com/delay-scheduler:VERSION"
-          args: ["topics","create","-c","/etc/delay-scheduler/scheduler.yaml","--yes","--allow-drift","--topic=orders","--partitions=12","--replication=3"]
+          args: ["topics","create","-c","/etc/delay-scheduler/scheduler.yaml","--yes","--allow-drift","--topic=orders","--partitions=12","--replication=3","--consumer-group=billing"]
           resources:
             limits:
               memory: 128Mi

@@ -8,6 +8,8 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+
+	"delay-scheduler/internal/testing/testdocs"
 )
 
 func TestTopicCreationJobGetsFlagsFromHelmValues(t *testing.T) {
@@ -27,6 +29,20 @@ func TestTopicCreationJobGetsFlagsFromHelmValues(t *testing.T) {
 	}
 	require.Contains(t, environment(t, r.pods()["delay-scheduler"].Spec.Containers[0]), "SCHEDULER_KAFKA_CLIENT_ID=service")
 	require.Contains(t, objects[networkingv1.NetworkPolicy](r)[0].Spec.PodSelector.MatchExpressions[0].Values, name)
+}
+
+// A consumer's retry names its group, and waits while that group's topic is missing.
+func TestFirstValuesCreateRedeliveryTopic(t *testing.T) {
+	const readme = root + "/deploy/kubernetes/README.md"
+	for _, values := range []string{valuesFile(t, testdocs.Code(t, readme, "tag: VERSION}")), chart + "/manifests-values.yaml"} {
+		r := render(t, "delay-scheduler", "-f", values)
+		_, flags, _ := strings.Cut(strings.Join(r.pods()["delay-scheduler-topics"].Spec.Containers[0].Args, " "), "--allow-drift")
+
+		// "topics export" lists what "topics create" makes on an empty cluster.
+		topics, _ := said(t, nil, append([]string{"topics", "export", "-c", valuesFile(t, r.config())}, strings.Fields(flags)...)...)
+		require.Regexp(t, `--create .*--topic=orders-billing-redelivery `, topics, values)
+		require.Contains(t, strings.Join(strings.Fields(r.config()), " "), "steps: - 2s - 30s - 5m - 30m - 2h", values)
+	}
 }
 
 func TestTopicCreationJobRerunsOnlyAfterChange(t *testing.T) {
