@@ -28,8 +28,9 @@ func (b *bench) replayOnce(ctx context.Context, d *dlq, name string) (r replayRu
 	defer f.close()
 	to := f.topic(ctx, "replayed")
 	began := time.Now()
-	r.peak = b.commandCost(ctx, d, "dlq", "replay", d.topic, "--to", to, "--again", "--force", "--yes").peak
+	cost := b.commandCost(ctx, d, "dlq", "replay", d.topic, "--to", to, "--again", "--force", "--yes")
+	r.peak = cost.peak
 	r.took = time.Since(began).Seconds()
-	b.say("replay-%s: %.1f s", name, r.took)
+	b.say("replay-%s: %.1f s, %.1f s of CPU, %.0f MiB", name, r.took, cost.cpu, r.peak)
 	return r
 }

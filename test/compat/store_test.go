@@ -107,6 +107,14 @@ func (d *deployment) killReplay(release version, s *server, postgres, group stri
 	unlock := d.lockStore(postgres)
 	require.NoError(d.t, os.Remove(gate))
 	require.Len(d.t, testkafka.ReadAll(d.t, d.broker, d.name, n/2, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), n/2)
+	await(d.t, "completed batches", 1, func() int { // An earlier release refuses to resume an interrupted one.
+		for _, c := range testkafka.Committed(d.t, d.broker, d.name+".replay", d.name+"-dlq") {
+			if strings.Contains(c.Metadata, "until=") {
+				return 0
+			}
+		}
+		return 1
+	})
 	p.Kill()
 	unlock()
 	return half

@@ -1,6 +1,7 @@
 package dlqservice
 
 import (
+	"errors"
 	"strconv"
 	"sync"
 	"testing"
@@ -358,4 +359,43 @@ func TestReplayRecordsWhatItWroteBeforeItsDeadLetterTopicWasDeleted(t *testing.T
 		require.Equal(t, deadletter.ReplayDone, done.State)
 		x.requireOnce(int(done.Sent))
 	})
+}
+
+// The last owner used a transaction, as earlier releases always do, and was only suspended.
+func TestRecoveryEndsTheLastOwnersTransaction(t *testing.T) {
+	eachRig(t, func(t *testing.T, x *replayRig) {
+		s := x.open()
+		_, err := s.Begin(t.Context(), "r", deadletter.Request{}, 3)
+		require.NoError(t, errors.Join(err, s.Close()))
+		last := testkafka.Client(t, x.broker, kgo.TransactionalID(setup.ReplayGroup(x.config)+"."+x.dlq))
+		require.NoError(t, last.BeginTransaction())
+		require.NoError(t, last.ProduceSync(t.Context(), &kgo.Record{Topic: x.target, Value: []byte("aborted")}).FirstErr())
+
+		x.resume("r")
+
+		require.Error(t, last.EndTransaction(t.Context(), kgo.TryCommit))
+		for i, r := range committed(t, x.broker, x.target, 10) {
+			require.Equal(t, strconv.Itoa(i), string(r.Value))
+		}
+	})
+}
+
+func TestReplayResumesWithALoginThatMayUseNoTransactions(t *testing.T) {
+	t.Parallel()
+	b := testkafka.Fake(t)
+	x := tenLetters(t, b)
+	b.ControlKey(kmsg.FindCoordinator.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		req := r.(*kmsg.FindCoordinatorRequest)
+		resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
+		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+		for _, key := range req.CoordinatorKeys {
+			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, ErrorCode: resp.ErrorCode})
+		}
+		return resp, nil, req.CoordinatorType == 1
+	})
+
+	x.resume(x.killed(deadletter.Request{}))
+
+	x.requireOnce(10)
 }

@@ -227,3 +227,31 @@ func TestReplayingAllIncidentsResolvesErrorGroup(t *testing.T) {
 		require.True(t, add(t, s, died("orders-dlq", 3))[0].Reopened)
 	})
 }
+
+func TestPartOfABatchCountsAsSentOnce(t *testing.T) {
+	each(t, func(t *testing.T, d testDB) {
+		s := d.open(t)
+		orders(t, s, 5)
+		_, err := s.Begin(t.Context(), "r1", deadletter.Request{}, 3)
+		require.NoError(t, err)
+		failsAgain := func(at, from int64) {
+			add(t, s, died("orders-dlq", at, func(i *deadletter.Incident) { i.ReplayedFrom = delay.Position{Topic: "orders-dlq", Offset: from} }))
+		}
+		failsAgain(5, 1)
+
+		for range 2 {
+			require.NoError(t, s.Written(t.Context(), "r1", ordersLog, []int64{3, 1}, []int64{4}))
+		}
+		failsAgain(6, 3)
+
+		r := replayOf(t, s, "r1")
+		require.Equal(t, []int64{3, 1, 2, 2}, []int64{r.Sent, r.Merged, r.Left, r.DiedAgain})
+		require.Equal(t, []int64{4, 3, 1}, offsets(list(t, s, deadletter.Filter{States: []deadletter.State{deadletter.Replayed}})))
+		outcomes, err := s.Outcomes(t.Context(), delay.Position{Topic: "orders-dlq", Offset: 3}, 1)
+		require.NoError(t, err)
+		require.True(t, outcomes[0].Sent)
+		require.NoError(t, s.Sent(t.Context(), "r1", ordersLog, 5))
+		r = replayOf(t, s, "r1")
+		require.Equal(t, []int64{5, 1, 0, 2}, []int64{r.Sent, r.Merged, r.Left, r.DiedAgain})
+	})
+}
