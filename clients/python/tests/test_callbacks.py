@@ -10,16 +10,17 @@ PATIENCE = 60  # seconds
 SETUP = """
 import signal, sys
 from datetime import timedelta
-from confluent_kafka import KafkaException
-from delay_scheduler import DelayProducer, _connection
+from confluent_kafka import KafkaException, Producer
+from delay_scheduler import AsyncDelayProducer, DelayProducer, Schedule, _connection
 
 producer = DelayProducer({"test.mock.num.brokers": 1, "queue.buffering.max.messages": %d, "log_level": 0})
 acknowledged = []
+MOCK = {"test.mock.num.brokers": 1, "log_level": 0}
 
 def observed(self, out, report, enqueue=_connection.Connection.enqueue):
     def observe(error, message):
         if error is None:
-            acknowledged.append(out.value.decode())
+            acknowledged.append((out.value or b"").decode())
         report(error, message)
     return enqueue(self, out, observe)
 
@@ -252,15 +253,197 @@ _postponed._MAX_CALLS = 1
 other = threading.Thread(target=send, args=("other", ignore))
 
 def wait_for_other(*_):  # as for a lock that the other thread holds
-    other.start()
-    other.join()
+    if other.ident is None and len(producer.kafka) < 10:  # This poll's reports may take the whole queue.
+        other.start()
+        other.join()
 
 def report(*_):
     for i in range(50):
-        send(i, wait_for_other if i == 20 else ignore)
+        send(i, wait_for_other if i >= 20 else ignore)
 
 send("start", report)
 producer.flush()
 assert len(acknowledged) == 52, acknowledged
 """
     run(program, queue=10)
+
+
+# The application's own records, whose callback is report. Several reports arrive in one poll.
+PRODUCE = {
+    "on_delivery": "for i in range(20): kafka.produce('orders', str(i), 'k', on_delivery=report)",
+    "callback": "for i in range(20): kafka.produce('orders', str(i), 'k', callback=report)",
+    "position": "for i in range(20): kafka.produce('orders', str(i), 'k', -1, report)",
+    "batch": "kafka.produce_batch('orders', [{'value': str(i), 'key': 'k'} for i in range(20)], on_delivery=report)",
+    "in batch": "kafka.produce_batch('orders', [{'value': str(i), 'key': 'k', 'callback': report} for i in range(20)])",
+}
+SET_TIMER = """
+reported = []
+
+def report(error, message):
+    send(message.value().decode())
+    reported.append(error)
+"""
+ALL_TIMERS = "assert sorted(acknowledged, key=int) == [str(i) for i in range(20)], acknowledged"
+
+
+@pytest.mark.parametrize("produce", PRODUCE)
+def test_callback_of_the_applications_record_sends(produce: str) -> None:
+    run(f"""{SET_TIMER}
+kafka = producer.kafka
+{PRODUCE[produce]}
+while len(reported) < 20:
+    producer.kafka.poll()
+producer.flush()
+{ALL_TIMERS}
+""")
+
+
+@pytest.mark.parametrize("client", ["pass", "producer.kafka = Producer({**MOCK, 'queue.buffering.max.messages': 20})"])
+@pytest.mark.parametrize("flush", ["assert kafka.flush() == 0", "assert kafka.flush(60) == 0", "with kafka: pass"])
+def test_applications_flush_includes_the_sends_of_callbacks(client: str, flush: str) -> None:
+    program = f"""{SET_TIMER}
+{client}
+kafka = producer.kafka
+assert isinstance(kafka, Producer) and kafka is producer.kafka
+{PRODUCE["on_delivery"]}
+{flush}
+assert acknowledged == [str(i) for i in range(20)], acknowledged
+"""
+    run(program, queue=20)
+
+
+def test_applications_flush_raises_the_failure_of_a_send_in_a_callback() -> None:
+    run("""
+producer = DelayProducer({"message.timeout.ms": 100, "log_level": 0})
+producer.kafka.produce("orders", on_delivery=lambda *_: send(2, topic="other"))
+try:
+    producer.kafka.flush()
+except KafkaException as e:
+    assert "write to other-delay" in str(e)
+else:
+    sys.exit("no error")
+""")
+
+
+def test_commit_includes_the_sends_of_callbacks() -> None:
+    run(f"""{SET_TIMER}
+producer = DelayProducer({{**MOCK, "transactional.id": "shop"}})
+kafka = producer.kafka
+kafka.init_transactions()
+kafka.begin_transaction()
+{PRODUCE["on_delivery"]}
+kafka.commit_transaction()
+{ALL_TIMERS}
+""")
+
+
+@pytest.mark.parametrize("own", [False, True], ids=["library's client", "own client"])
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "'on_delivery': report",
+        "'stats_cb': report, 'statistics.interval.ms': 1",
+        "'logger': logger, 'debug': 'msg', 'log_level': 7",
+        "'error_cb': report, 'test.mock.num.brokers': 0, 'bootstrap.servers': unreachable, 'message.timeout.ms': 100",
+    ],
+    ids=lambda setting: setting.split("'")[1],
+)
+def test_callback_in_the_configuration_sends(setting: str, own: bool) -> None:
+    run(f"""
+import logging, socket, threading
+bound = socket.socket()
+bound.bind(("127.0.0.1", 0))
+unreachable = "127.0.0.1:%d" % bound.getsockname()[1]
+calls, results = [], []
+
+def report(*_):
+    if threading.current_thread() is threading.main_thread() and len(calls) < 5:
+        calls.append(None)
+        send(len(calls), lambda error, _: results.append(error))
+
+logger = logging.Logger("kafka")
+logger.log = report
+config = {{**MOCK, {setting}}}
+if {own}:
+    producer.kafka = kafka = Producer(config)
+else:
+    producer = DelayProducer(config)
+    kafka = producer.kafka
+while len(calls) < 5:
+    for _ in range(5):
+        kafka.produce("orders", key="k")
+    kafka.poll(0.1)
+while len(results) < 5:
+    kafka.poll(0.1)
+producer.close()
+""")
+
+
+def test_callback_sends_while_the_application_polls_its_own_client() -> None:
+    run(f"""{SET_TIMER}
+producer.kafka = kafka = Producer(MOCK)
+{PRODUCE["on_delivery"]}
+kafka.flush()
+{ALL_TIMERS}
+""")
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "producer.cancel('orders', key='k', name='close')",
+        "producer.put_schedule(Schedule('orders', 'daily', cron='@daily'))",
+        "producer.delete_schedule('orders', 'daily')",
+        "send(1); producer.flush()",
+        "send(1); producer.close()",
+        "send(1); kafka.poll(0)",
+        "send(1); kafka.poll(0.001)",
+        "send(1); kafka.flush()",
+        "send(1); assert kafka.list_topics('orders').topics",
+    ],
+)
+def test_callback_calls_while_the_application_polls(call: str) -> None:
+    run(f"""
+def report(*_):
+    {call}
+
+kafka = producer.kafka
+{PRODUCE["on_delivery"]}
+kafka.flush()
+assert len(acknowledged) == 20, acknowledged
+""")
+
+
+def test_signal_handler_sends_while_the_application_polls() -> None:
+    run("""
+def on_signal(*_):
+    send("last")
+    kafka.produce("orders", on_delivery=lambda *_: sys.exit(acknowledged != ["last"]))
+
+signal.signal(signal.SIGALRM, on_signal)
+kafka = producer.kafka
+signal.setitimer(signal.ITIMER_REAL, 0.1)
+while True:
+    kafka.poll(60)
+""")
+
+
+def test_callback_of_async_producer_polls_and_sends() -> None:
+    run(f"""
+import asyncio
+producer = AsyncDelayProducer(MOCK)
+
+async def main():
+    def report(error, message):
+        kafka.poll(0)
+        timer = producer.send_after("orders", timedelta(seconds=30), message.value(), key="k")
+        sends.append(asyncio.run_coroutine_threadsafe(timer, loop))
+
+    kafka, loop, sends = producer.kafka, asyncio.get_running_loop(), []
+    {PRODUCE["on_delivery"]}
+    kafka.flush()
+    await asyncio.gather(*map(asyncio.wrap_future, sends))
+
+asyncio.run(main())
+{ALL_TIMERS}
+""")

@@ -85,7 +85,7 @@ def events(monkeypatch):
 def test_next_call_has_a_new_client_after_the_old_one_has_reported(events):
     reports = []
     producer = DelayProducer({})
-    old = weakref.ref(producer.kafka)
+    old = weakref.ref(producer._connections.current().kafka)
     producer.send_after("orders", SOON, "slow", on_delivery=lambda error, _: reports.append(error))
     with pytest.raises(KafkaException, match="write to orders-delay: desynchronized") as raised:
         producer.send_after("orders", SOON, "fatal")

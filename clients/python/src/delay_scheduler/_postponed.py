@@ -1,6 +1,7 @@
 """Keeps a thread from polling a client inside that client's own callback.
 
-confluent-kafka aborts the interpreter after a nested poll, and a nested flush waits for the report that it has
+confluent-kafka keeps the state of a blocking call in one slot for each client and thread. A nested call clears that
+slot, and the outer call's next callback aborts the interpreter. A nested flush also waits for the report that it has
 interrupted. A signal handler may run inside a callback too.
 """
 
@@ -11,6 +12,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from types import FrameType
 from typing import Any, TypeVar
 
@@ -86,6 +88,24 @@ class Postponed:
             return function(*arguments)
         finally:
             self._thread.polling = outer
+
+    def in_other_thread(self, call: Callable[[], T]) -> T:
+        """Make a blocking call of the client, which is safe even in a callback. Its callbacks' waits stay ours."""
+        waits = self._thread.waits
+        result: Future[T] = Future()
+
+        def run() -> None:
+            self._thread.waits = waits
+            try:
+                result.set_result(call())
+            except BaseException as error:
+                result.set_exception(error)
+
+        try:
+            threading.Thread(target=run, name="delay-scheduler-call").start()
+        except RuntimeError:  # Python 3.12 starts no thread in an atexit function.
+            return call()
+        return result.result()
 
     def run(self, keeping_errors: KeepingErrors) -> None:
         """Run the calls, unless a thread is doing so, and then this thread's waits."""

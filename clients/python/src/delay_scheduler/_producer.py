@@ -61,7 +61,7 @@ class DelayProducer:
 
     @kafka.setter
     def kafka(self, producer: Producer) -> None:
-        self._connections.current().kafka = producer
+        self._connections.set_client(producer)
 
     def send_after(
         self,
@@ -170,7 +170,7 @@ class DelayProducer:
                 connection.poll(POLL)
             connection = self._connections.current()
         if on_delivery:
-            connection.poll(0)
+            connection.serve_ready()
             return
         ask_at = monotonic() + self._missing.ask_after
         while not results:

@@ -37,7 +37,7 @@ class MissingTopics:
 
     def ask(self, connection: Connection, topic: str) -> None:
         try:
-            answer = connection.kafka.list_topics(topic, self._timeout).topics.get(topic)
+            answer = connection.call(lambda: connection.kafka.list_topics(topic, self._timeout)).topics.get(topic)
         except KafkaException:
             answer = None
         if answer and answer.error and answer.error.code() == KafkaError.UNKNOWN_TOPIC_OR_PART:
