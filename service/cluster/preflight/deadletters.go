@@ -107,7 +107,7 @@ func (j *judge) missingTargets() map[string]bool {
 			if business, ok := strings.CutSuffix(p.Target, delay.RedeliveryTopic("", p.Group)); ok {
 				do = fmt.Sprintf("create it (scheduler topics create --topic %s --consumer-group %s), or grant WRITE on it", business, p.Group)
 			}
-			j.add(IDTarget, Warn, p.Target, fmt.Sprintf("the topic does not exist or access is denied: the record at offset %d of %s/%d will wait for it and then be dead-lettered", p.Offset, s.Name, p.Partition), do)
+			j.add(IDTarget, Warn, p.Target, fmt.Sprintf("the topic does not exist or access is denied: the record at offset %d of %s/%d will wait for it", p.Offset, s.Name, p.Partition), do)
 		}
 	}
 	return names
