@@ -55,7 +55,7 @@ func TestRevokedWriteACLPagesOnceUntilItIsGranted(t *testing.T) {
 			write := func(s *service) testkafka.Access {
 				return testkafka.Access{User: user, Topic: s.name, Operation: kadm.OpWrite}
 			}
-			s := newService(newTimeline(t), broker, "delivery: "+mode)
+			s := newService(newTimeline(t), broker, "forward: {give_up_after: 1ms}\ndelivery: "+mode)
 			broker.Grant(write(s), testkafka.Access{User: user, Topic: s.name + "-", Prefixed: true, Operation: kadm.OpAll})
 			member := s.start("first", "run")
 			dlq := s.start("dlq", "dlq", "run")
@@ -77,14 +77,13 @@ func TestRevokedWriteACLPagesOnceUntilItIsGranted(t *testing.T) {
 				}
 			}
 
-			// The successor gives up at once, so that the test need not wait. The page outlasts the restart.
+			// The records have waited for their business topic. The successor has another, so it gives up. The page outlasts the restart.
 			member.stop()
 			s.pass(1)
 			s.firing(page)
-			s.settings += "\nforward: {give_up_after: 1ms}"
+			s.unchosen = true
 			member = s.start("second", "run")
-			member.awaitSum(`degraded{reason="preflight"}`, 1) // Its check at the start also finds the missing ACL.
-			const perMinute = 200                              // enough for DelaySchedulerIncidentsPouring
+			const perMinute = 200 // enough for DelaySchedulerIncidentsPouring
 			for minute := range 12 {
 				s.schedule(perMinute, 0)
 				dead := partitions + (minute+1)*perMinute
@@ -102,7 +101,7 @@ func TestRevokedWriteACLPagesOnceUntilItIsGranted(t *testing.T) {
 			})
 			s.pass(7)
 			s.expect(`ALERTS{severity="critical"}`)
-			s.fired(page, alert("DeadLetters", `reason="NOT_AUTHORIZED"`), alert("Degraded", `reason="preflight"`))
+			s.fired(page, alert("DeadLetters", `reason="NOT_AUTHORIZED"`))
 			s.verify()
 		})
 	}

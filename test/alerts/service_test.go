@@ -25,10 +25,11 @@ type service struct {
 	broker   testkafka.Broker
 	name     string
 	settings string
+	unchosen bool // The configuration names the target neither as a business topic nor in targets.allow.
 }
 
 func newService(l *timeline, broker testkafka.Broker, settings string) *service {
-	s := &service{l, broker, testkafka.UniqueName(l.t), settings}
+	s := &service{timeline: l, broker: broker, name: testkafka.UniqueName(l.t), settings: settings}
 	for _, suffix := range []string{"", "-delay", "-retry", "-dlq"} {
 		broker.CreateTopic(s.name+suffix, partitions, testkafka.LogAppendTime())
 	}
@@ -39,17 +40,23 @@ func newService(l *timeline, broker testkafka.Broker, settings string) *service 
 func (s *service) as(label string) string { return fmt.Sprintf("%s=%q", label, s.name) }
 
 func (s *service) command(addr string, args ...string) *exec.Cmd {
+	business := s.name
+	allow := s.name
+	if s.unchosen {
+		business += "-other"
+		allow += "*"
+	}
 	config := write(s.t, fmt.Sprintf(`
 kafka: {brokers: [%q], metadata_refresh: 1s}
 group: {id: %[2]s}
 sources:
-  - {topics: [%[2]s-delay], max_delay: 1h}
-  - {topics: [%[2]s-retry], max_delay: 1h, retry: {max_attempts: 3, max_interval: 1m}}
-targets: {allow: [%[2]s]}
+  - {topics: [%[2]s-delay], business_topic: %[6]s, dead_letter_topic: %[2]s-dlq, max_delay: 1h}
+  - {topics: [%[2]s-retry], business_topic: %[6]s, dead_letter_topic: %[2]s-dlq, max_delay: 1h, retry: {max_attempts: 3, max_interval: 1m}}
+targets: {allow: [%[7]q]}
 dead_letters: {topics: [%[2]s-dlq], data_dir: %[3]q}
 http: {listen: %[4]q}
 %[5]s
-`, s.broker.Addrs()[0], s.name, s.t.TempDir(), addr, s.settings))
+`, s.broker.Addrs()[0], s.name, s.t.TempDir(), addr, s.settings, business, allow))
 	return exec.Command(testproc.Scheduler(s.t), append(args, "-c", config)...)
 }
 
