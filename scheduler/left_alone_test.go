@@ -15,7 +15,9 @@ type leftSearch struct{ group string }
 
 func (leftSearch) Continue(context.Context) error { return nil }
 
-func (s leftSearch) AddTo(f *evidence.Facts, _ evidence.Partition, _ error) { f.LeftTo = s.group }
+func (s leftSearch) AddTo(f *evidence.Facts, _ evidence.Partition, _ error) {
+	f.Left = evidence.Left{Group: s.group, Kind: evidence.ToScheduler}
+}
 
 // The other group's commits are deleted with it, so only the wait shows that it has sent records.
 func TestPartitionLeftToAnotherGroupStartsWithHold(t *testing.T) {

@@ -79,7 +79,7 @@ func (s *search) run(ctx context.Context) {
 	}
 	for waiting := s.partitions; ctx.Err() == nil; {
 		waiting = s.answerAll(waiting, err)
-		if len(waiting) == 0 || !wait.Sleep(ctx, evidence.LeftToInterval) {
+		if len(waiting) == 0 || !wait.Sleep(ctx, evidence.LeftInterval) {
 			return
 		}
 		s.Search = s.begin(slices.Collect(maps.Values(waiting)))
@@ -132,10 +132,10 @@ func (s *search) answer(p *partition, incomplete error) (leftAlone bool) {
 	return p.s.ask(p, func(p *partition) bool {
 		facts := &p.intake.start.facts
 		before := *facts
-		facts.LeftTo = "" // Another search may have set it.
+		facts.Left = evidence.Left{} // Another search may have set it.
 		s.AddTo(facts, s.partitions[p], incomplete)
-		if facts.LeftTo != "" {
-			p.awaited.leftTo = facts.LeftTo
+		if facts.Left.Group != "" {
+			p.awaited.leave(facts.Left)
 			return true
 		}
 		if awaited := p.awaited.remove(s); !awaited {
@@ -150,12 +150,18 @@ type awaitedSearches struct {
 	searches []*search
 	since    time.Duration // boot time
 	then     func()        // starts the partition
-	leftTo   string        // the group to which the topic is or was left
+	left     evidence.Left // the group to which the topic is or was left
+}
+
+func (a *awaitedSearches) leave(to evidence.Left) {
+	if to.Kind != evidence.Undecided {
+		a.left = to
+	}
 }
 
 func (a *awaitedSearches) any() bool { return len(a.searches) > 0 }
 
-func (a *awaitedSearches) leftAlone() bool { return a.any() && a.leftTo != "" }
+func (a *awaitedSearches) leftAlone() bool { return a.any() && a.left.Group != "" }
 
 // remove reports whether the partition has waited for s. It starts the partition after the last search.
 func (a *awaitedSearches) remove(s *search) bool {
@@ -177,7 +183,8 @@ func (a *awaitedSearches) describe(st *PartitionStatus, boot time.Duration) {
 	}
 	if a.leftAlone() {
 		st.Phase = phaseLeftAlone
-		st.Fetch = evidence.WhyLeft(a.leftTo)
+		st.Fetch = a.left.Why()
+		st.leftAdvice = a.left.Advice(st.Topic)
 		st.Rebuilding = false
 		return
 	}
@@ -196,7 +203,7 @@ func (a *awaitedSearches) describe(st *PartitionStatus, boot time.Duration) {
 
 const phaseLeftAlone = "left_alone"
 
-// LeftAlone reports whether the partition is not read, because another scheduler group runs its topic.
+// LeftAlone reports whether the partition is not read, because another group reads its topic.
 func (st *PartitionStatus) LeftAlone() bool { return st.Phase == phaseLeftAlone }
 
 // restoreAfterSearches calls restore now, or when the partition's last search has ended.
@@ -211,8 +218,8 @@ func (p *partition) restoreAfterSearches(memory []remembered) {
 	p.awaited.since = p.clock.Boot()
 	p.awaited.then = func() {
 		start.waited = p.clock.Boot() - p.awaited.since
-		if group := p.awaited.leftTo; group != "" && len(start.facts.Others) == 0 { // Its commits may have been deleted since.
-			start.facts.Others = []evidence.OtherCommit{{Group: group, Offset: -1}}
+		if left := p.awaited.left; left.Kind == evidence.ToScheduler && len(start.facts.Others) == 0 { // Its commits may have been deleted since.
+			start.facts.Others = []evidence.OtherCommit{{Group: left.Group, Offset: -1}}
 		}
 		start.skipNeedlessDecision()
 		p.intake.rebuild = newRebuild(p.scope, &p.s.rebuilds) // Its duration is the estimate for refetches.

@@ -15,9 +15,9 @@ data:
     kafka:
       brokers: [kafka-bootstrap.kafka.svc:9092]
       # properties_file: client.properties  # for TLS and a login, in place of brokers
-    group:  # a topic has one scheduler group: a second team shares this file, and creates only its redelivery topic
+    group:
       id: orders-delay-scheduler  # keep it, as a new id can send records again
-    sources:  # a topic that two scheduler groups read is delivered twice
+    sources:
       - topics: [orders-delay]
       - topics: [orders-retry]
         retry: {steps: [2s, 30s, 5m, 30m, 2h]}  # the wait before each retry; the sixth failure is dead-lettered

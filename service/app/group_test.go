@@ -1,6 +1,7 @@
 package app
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -76,6 +77,10 @@ func TestSecondConsumerGroupHoldsRecordsThatFirstDelivered(t *testing.T) {
 		c.Group.InstanceID = ""
 		other := *c
 		other.Group.ID += "-second"
+		other.Sources = slices.Clone(c.Sources)
+		for i := range other.Sources { // A pattern claims no topic, so the first group does not wait when it returns.
+			other.Sources[i].Topics = []string{other.Sources[i].Topics[0] + "*"}
+		}
 		for range history {
 			produceDelayed(t, b, base+"-delay", base, "1")
 		}
@@ -88,6 +93,7 @@ func TestSecondConsumerGroupHoldsRecordsThatFirstDelivered(t *testing.T) {
 			return done == history
 		}, waitLimit, 10*time.Millisecond)
 
+		first.shutDown()
 		second := run(t, &other)
 		require.Eventually(t, func() bool {
 			var held int64
@@ -98,6 +104,7 @@ func TestSecondConsumerGroupHoldsRecordsThatFirstDelivered(t *testing.T) {
 			}
 			return held == history
 		}, waitLimit, 10*time.Millisecond, "the history is not held")
+		first = run(t, c)
 		require.Contains(t, first.awaitDegradedBy("other_group"), `group "`+other.Group.ID+`" also reads`)
 		require.Contains(t, second.awaitDegradedBy("other_group"), `group "`+c.Group.ID+`" also reads`)
 		require.Equal(t, preflight.Fail, about(findingsOf(t, c), "other_group", other.Group.ID).Severity)

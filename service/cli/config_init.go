@@ -24,8 +24,7 @@ as orders-billing-redelivery, which it must read too. The settings are the same 
 --schedules also runs recurring schedules, from a topic such as orders-schedule for each of your topics.
 They need more memory, and the file says how much.
 
-A topic has one scheduler group. If another team runs one for your topic, use their file, and create only
-your redelivery topic.
+If another team runs a scheduler for your topic, you need only your redelivery topic.
 
 No broker is contacted. To change a running scheduler, edit its file: it must keep its group id.`,
 		Example: `  scheduler config init --topic orders --consumer-group billing > scheduler.yaml

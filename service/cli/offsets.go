@@ -27,7 +27,7 @@ func newOffsets() *cobra.Command {
 		Short:   "Inspect and copy committed offsets, and release held records",
 		Example: "  scheduler offsets show -c scheduler.yaml",
 	})
-	c.AddCommand(newOffsetsShow(), newOffsetsAccept(), newOffsetsCopy())
+	c.AddCommand(newOffsetsShow(), newOffsetsAccept(), newOffsetsCopy(), newOffsetsTake())
 	return c
 }
 

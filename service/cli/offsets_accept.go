@@ -41,6 +41,7 @@ already delivered. It holds:
   - overdue records that the last checkpoint lacks, if the commit expired after a crash or under exactly-once;
   - overdue records, if the group has no commit and the log is older than the offset retention;
   - overdue records, if the group has no commit and another scheduler group has read the partition;
+  - the records that another program has read on a retry topic, if the group is new to that topic;
   - overdue records, if a mirror copied the commit from another cluster;
   - overdue records, if the commit's records in the progress topic are gone and it has no usable horizon;
   - all records that were read, if the rules have changed too. --overdue drop keeps those not due yet;

@@ -24,9 +24,9 @@ func (p *Partition) start(ctx context.Context, log Log) error {
 	if err := p.traces.addTo(ctx, &facts, p); err != nil {
 		p.addNote("it is unknown whether a scheduler will hold the overdue records: " + err.Error())
 	}
-	if facts.LeftTo != "" {
+	if facts.Left.Group != "" {
 		p.foreign = true
-		p.note = "not scheduled: " + evidence.WhyLeft(facts.LeftTo)
+		p.note = "not scheduled: " + facts.Left.Why()
 		return nil
 	}
 	p.decision = evidence.Decide(facts)

@@ -84,10 +84,11 @@ func TestF114StagingLeavesProductionsTopicAlone(t *testing.T) {
 		produce(partitions, func(i int) int { return i })
 		w.exactly("a", 1+n, waitTimeout, 2*time.Second)
 		require.Contains(t, staging.says("check", "-o", "json"), "leave them alone")
-		w.start(settings...)
+		again := w.start(settings...)
 		w.exactly("a", 1+n+partitions, waitTimeout, time.Second)
 
 		second[0].stop()
+		again.stop()
 		w.start(append(staging.settings(), "sources:\n  - topics: ["+shared+"]")...).awaitDegraded("held", true)
 	})
 }

@@ -46,11 +46,15 @@ func (g *Group) announce(ctx context.Context, view subscription, newGroup bool) 
 	if g.opts.Announcer != nil {
 		pairs, g.reannounce = g.opts.Announcer(ctx, newGroup)
 	}
-	if value := g.opts.failoverAnnouncement(); value != "" {
-		withFailover := map[string]string{failoverKey: value}
-		maps.Copy(withFailover, pairs)
-		pairs = withFailover
+	added := map[string]string{}
+	if g.opts.AnnounceTopics != nil {
+		added, g.topicsChanged = g.opts.AnnounceTopics()
 	}
+	if value := g.opts.failoverAnnouncement(); value != "" {
+		added[failoverKey] = value
+	}
+	maps.Copy(added, pairs)
+	pairs = added
 	withCounts := map[string]string{partitionsKey: view.counts()}
 	maps.Copy(withCounts, pairs)
 	s := g.client.strategy

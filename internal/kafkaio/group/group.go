@@ -65,6 +65,7 @@ type Group struct {
 	member          string          // our member id; "" during a join, which may change it
 	subscribed      subscription    // the topics of the current join
 	reannounce      <-chan struct{} // closed when the key-value pairs that this member sent on joining have changed
+	topicsChanged   <-chan struct{} // the same for those of Options.AnnounceTopics
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
 	fenceWatch      sync.WaitGroup

@@ -56,6 +56,8 @@ type Options struct {
 	// It may block until ctx ends. Closing the channel that it returns makes the member join again.
 	// newGroup is true in the first call if the group has neither members nor commits.
 	Announcer func(ctx context.Context, newGroup bool) (pairs map[string]string, changed <-chan struct{})
+	// AnnounceTopics, if set, is like Announcer, but adds to the pairs and must not block.
+	AnnounceTopics func() (pairs map[string]string, changed <-chan struct{})
 	// MayCreate, if set, is called before the first join if the group has neither members nor commits. The member stays out,
 	// and asks again, while it returns an error. It may block until ctx ends.
 	MayCreate func(ctx context.Context) error

@@ -181,6 +181,10 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 			g.log.Info("joining again", zap.String("reason", "the member's capabilities have changed"))
 			g.consumeEnd(nil) // A nil cause makes this an ordinary rebalance, so the process still reports ready.
 			return
+		case <-g.topicsChanged:
+			g.log.Info("joining again", zap.String("reason", "the member claims other topics"))
+			g.consumeEnd(nil)
+			return
 		case <-time.After(every*9/10 + rand.N(every/10)):
 		}
 		// The handler has given up a deleted topic. It counts as new if it returns, even without another topic id.

@@ -64,6 +64,7 @@ var table = []row{
 	{when: otherGroupHasRead, action: Hold, why: lostAnd(otherGroupText)},
 	{when: progressUnreadable, action: Hold, why: lostAnd(progressErrText)},
 	{when: (*situation).mayHaveExpired, action: Hold, why: lostAnd(ageText)},
+	{when: readerHasFinished, action: Hold, why: whyReader, hold: finishedByReader},
 	{when: hasFrameworkRetries, action: Hold, why: text(whyFramework), hold: frameworkRetries},
 	{when: movedWithoutTrace, action: SendAndWarn, why: lostAnd(text("nothing says which records were delivered before"))},
 	{when: otherGroupsUnknown, action: SendAndWarn, why: lostAnd(othersErrText)},
@@ -166,8 +167,10 @@ func sentByOthers(s *situation) *offset.Hold {
 // consumers may still run.
 const longestRetry = 365 * 24 * time.Hour
 
-func frameworkRetries(s *situation) *offset.Hold {
-	return &offset.Hold{From: s.readsFrom(), Below: s.FrameworkBelow, Due: s.Now.Add(longestRetry).UnixMilli()}
+func frameworkRetries(s *situation) *offset.Hold { return s.retriesBelow(s.FrameworkBelow) }
+
+func (s *situation) retriesBelow(below int64) *offset.Hold {
+	return &offset.Hold{From: s.readsFrom(), Below: below, Due: s.Now.Add(longestRetry).UnixMilli()}
 }
 
 const whyFramework = "only a pattern matches the topic, and it begins with retries of Spring Kafka or SmallRye, which that framework may have finished"

@@ -19,10 +19,13 @@ const (
 		"while --since would drop records that were waiting for a pause"
 )
 
-// ExpiredCommit returns the checkpoint's completed set if it may replace a missing commit, and otherwise nil. The caller loads the
-// set's progress records, and calls RestoreCommit unless they are gone.
+// ExpiredCommit returns the completed set of a handover or the checkpoint if it may replace the commit, and otherwise nil. The caller
+// loads the set's progress records, and calls RestoreCommit unless they are gone.
 func (f *Facts) ExpiredCommit() *offset.Set {
 	s := newSituation(*f)
+	if set := s.handedOver(); set != nil {
+		return set
+	}
 	switch {
 	case s.commit != NoCommit, s.last == nil:
 		return nil
@@ -49,8 +52,11 @@ func allowsExactHold(metadata string) bool {
 	return !predicted && !holdsLog
 }
 
-// RestoreCommit puts the checkpoint's commit in place of the expired one. Reading then starts at its offset.
+// RestoreCommit puts the commit that ExpiredCommit has chosen in place of the group's. Reading then starts at its offset.
 func (f *Facts) RestoreCommit() {
+	if newSituation(*f).handedOver() != nil {
+		f.Checkpoint = f.Handover
+	}
 	f.Committed = f.Checkpoint.Offset
 	f.Metadata = f.Checkpoint.Commit
 	f.restored = true
@@ -67,4 +73,7 @@ func (f *Facts) Commit() Commit {
 func restoredAfterCrash(s *situation) bool { return s.commit == Restored && !s.last.Drained }
 
 // restoredUnderExactlyOnce applies even after a clean stop, because a later run may have ended before its first checkpoint.
-func restoredUnderExactlyOnce(s *situation) bool { return s.commit == Restored && s.ExactlyOnce }
+// A handover has the last commit itself.
+func restoredUnderExactlyOnce(s *situation) bool {
+	return s.commit == Restored && s.ExactlyOnce && s.last != s.Handover
+}

@@ -35,8 +35,12 @@ type Facts struct {
 	// FrameworkBelow is set if only a pattern matches the topic, and another framework's retries precede the first record that
 	// was written for the scheduler. It is that record's offset.
 	FrameworkBelow int64
-	// LeftTo names the running scheduler group to which the whole topic is left. The partition does not start while it is set.
-	LeftTo string
+	// Left names the group to which the whole topic is left. The partition does not start while it is set.
+	Left Left
+	// Reader is the furthest commit of another program on a retry topic to which our group is new, or nil.
+	Reader *OtherCommit
+	// Handover is the commit of a scheduler group that has just handed the topic over, or nil.
+	Handover *Checkpoint
 }
 
 // SetFirstRecord adds the first record to read. appendTime is true if the broker has set its timestamp.

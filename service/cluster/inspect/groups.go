@@ -9,6 +9,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/service/cluster/ownership"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -61,15 +62,12 @@ func searchGroups(ctx context.Context, admin *kafkaadmin.Admin, own string, part
 	found, err := admin.SearchSchedulers(ctx, own, partitions)
 	search := &preflight.GroupSearch{Searched: found.Searched, Err: ErrText(err), Forbidden: errors.Is(err, connection.ErrForbidden)}
 	for _, g := range found.Groups {
-		state := Group(ctx, admin, g.ID)
-		other := preflight.OtherGroup{ID: g.ID, Err: state.Err}
+		state, err := admin.DescribeGroup(ctx, g.ID)
+		other := preflight.OtherGroup{ID: g.ID, Err: ErrText(err)}
 		for _, topic := range slices.Sorted(maps.Keys(g.Topics)) {
-			// During a rebalance a member's Subscription is unknown (nil), so assume that the member reads this topic.
-			reading := slices.ContainsFunc(state.Members, func(m preflight.Member) bool {
-				return m.Subscription == nil || slices.Contains(m.Subscription.Topics, topic)
-			})
-			if reading {
+			if ownership.MayRead(state, topic) {
 				other.Reading = append(other.Reading, topic)
+				other.MayGiveWay = other.MayGiveWay || ownership.MayGiveWay(state, topic)
 			}
 			other.Topics = append(other.Topics, topic)
 		}

@@ -13,15 +13,24 @@ import (
 	"delay-scheduler/service/cluster/progress"
 )
 
-// leftSources finds the sources that a scheduler would leave to another group, and drops their starts. It follows otherGroups.
+// leftSources finds the sources that a scheduler would leave to another group, and drops their starts. It adds other programs' commits
+// to the remaining ones. It follows otherGroups.
 func (g *gatherer) leftSources(ctx context.Context) {
-	var shared []string
-	for _, other := range g.facts.OtherGroups.Found {
-		shared = append(shared, other.Reading...)
+	var shared []evidence.Partition
+	for at, f := range g.starts {
+		read := slices.ContainsFunc(g.facts.OtherGroups.Found, func(o preflight.OtherGroup) bool { return slices.Contains(o.Reading, at.Topic) })
+		mayHaveReader := f.Commit().Missing() && ownership.IsNamedRetry(g.config, at.Topic)
+		if read || mayHaveReader {
+			shared = append(shared, evidence.Partition{Topic: at.Topic, ID: at.Partition, Commit: f.Commit()})
+		}
 	}
-	shared = slices.DeleteFunc(shared, g.config.Names)
-	left := g.findLeft(ctx, ownership.Sources(g.config, g.admin, nil, zap.NewNop()), shared)
-	maps.DeleteFunc(g.starts, func(at progress.Source, _ *evidence.Facts) bool { return left[at.Topic] != "" })
+	for p, found := range g.findLeft(ctx, ownership.Sources(g.config, g.admin, nil, zap.NewNop()), shared) {
+		at := progress.Source{Topic: p.Topic, Partition: p.ID}
+		g.starts[at].Reader = found.Reader
+		if found.Left.Group != "" {
+			delete(g.starts, at)
+		}
+	}
 }
 
 // leftSchedules finds the schedule topics that a scheduler would leave to another group. It follows otherGroups.
@@ -29,23 +38,29 @@ func (g *gatherer) leftSchedules(ctx context.Context) {
 	if g.facts.Schedules == nil {
 		return
 	}
-	var names []string
+	var partitions []evidence.Partition
 	for _, t := range g.facts.Schedules.Topics {
-		names = append(names, t.Name)
+		partitions = append(partitions, evidence.Partition{Topic: t.Name})
 	}
-	g.findLeft(ctx, ownership.Schedules(g.config, g.admin, nil), names)
+	g.findLeft(ctx, ownership.Schedules(g.config, g.admin, nil), partitions)
 }
 
-func (g *gatherer) findLeft(ctx context.Context, lookup evidence.Lookup, topics []string) map[string]string {
+func (g *gatherer) findLeft(ctx context.Context, lookup evidence.Lookup, partitions []evidence.Partition) map[evidence.Partition]evidence.Facts {
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	search := g.facts.OtherGroups
-	left, err := ownership.Find(ctx, lookup, topics)
+	found, err := ownership.Find(ctx, lookup, partitions)
 	if search.Err == "" {
 		search.Err = ErrText(err)
 	}
-	for _, topic := range slices.Sorted(maps.Keys(left)) {
-		search.Left = append(search.Left, preflight.LeftTopic{Name: topic, Why: evidence.WhyLeft(left[topic]), Do: evidence.LeftAdvice})
+	left := map[string]evidence.Left{}
+	for p, facts := range found {
+		if facts.Left.Group != "" {
+			left[p.Topic] = facts.Left
+		}
 	}
-	return left
+	for _, topic := range slices.Sorted(maps.Keys(left)) {
+		search.Left = append(search.Left, preflight.LeftTopic{Name: topic, Why: left[topic].Why(), Do: left[topic].Advice(topic)})
+	}
+	return found
 }

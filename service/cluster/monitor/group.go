@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/cluster/ownership"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -59,12 +60,20 @@ func (m *groupMonitor) watch(ctx context.Context, admin *kafkaadmin.Admin, membe
 
 func (m *groupMonitor) search(ctx context.Context, admin *kafkaadmin.Admin) {
 	var nextSearch time.Time
+	confirming := false
 	for wait.Sleep(ctx, m.grace/3) {
 		limited, cancel := wait.WithTimeout(ctx, checkTimeout)
 		if !time.Now().Before(nextSearch) {
 			search := inspect.SearchGroups(limited, admin, m.config.Group.ID, sampleRead(m.partitions()))
-			m.observeOthers(search)
-			nextSearch = time.Now().Add(time.Duration(search.Searched) * searchPausePerGroup)
+			pause := time.Duration(search.Searched) * searchPausePerGroup
+			unsure := slices.ContainsFunc(search.Found, func(g preflight.OtherGroup) bool { return g.MayGiveWay })
+			if unsure && !confirming {
+				pause = max(pause, ownership.SettlesIn)
+			} else {
+				m.observeOthers(search)
+			}
+			confirming = unsure
+			nextSearch = time.Now().Add(pause)
 		}
 		cancel()
 	}

@@ -7,15 +7,14 @@ import (
 	"delay-scheduler/internal/offset"
 )
 
-// Listings remembers the topics that were in all of a member's successful listings. Any other topic appeared while the member ran,
+// listings remembers the topics that were in all of a member's successful listings. Any other topic appeared while the member ran,
 // so another group's commit there only shows which of the two noticed it first. The zero value has seen no listing.
-type Listings struct {
+type listings struct {
 	mu     sync.Mutex // guards always
 	always map[string]offset.TopicID
 }
 
-// Add takes a listing, for group.Options.Listed.
-func (l *Listings) Add(listed map[string]offset.TopicID) {
+func (l *listings) add(listed map[string]offset.TopicID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.always == nil {
@@ -28,11 +27,8 @@ func (l *Listings) Add(listed map[string]offset.TopicID) {
 	})
 }
 
-// appeared reports whether a listing lacked the topic, or had an earlier one of its name. l may be nil.
-func (l *Listings) appeared(topic string) bool {
-	if l == nil {
-		return false
-	}
+// appeared reports whether a listing lacked the topic, or had an earlier one of its name.
+func (l *listings) appeared(topic string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, inAll := l.always[topic]

@@ -13,196 +13,287 @@ import (
 	"delay-scheduler/internal/offset/evidence"
 )
 
-// search extends a search for other groups' commits to whole topics, and applies the rule to what it finds.
+// search extends a search for other groups' commits to whole topics, and applies the rules to what it finds.
 type search struct {
 	*finder
 
 	wanted []evidence.Partition
-	// leftTo has an entry for each topic to which the rule may apply. It is "" unless the topic is left alone.
-	leftTo map[string]string
 	others evidence.Search
 
 	planned  bool
 	states   map[string]kafkaadmin.TopicState
-	searched []evidence.Partition
-	members  map[string][]kafkaadmin.GroupMember // by group, in the current attempt
+	searched map[string][]evidence.Partition // by topic; it lacks those that are still left alone
+	readers  evidence.Search                 // nil unless a retry topic needs it
+	answers  answers
+
+	left      map[string]evidence.Left
+	finished  map[partitionID]*evidence.OtherCommit
+	handovers map[partitionID]*evidence.Checkpoint
+}
+
+type partitionID struct {
+	topic  string
+	number int32
+}
+
+// answers has what the brokers have said in the current attempt.
+type answers struct {
+	groups      map[string]kafkaadmin.GroupState
+	own         map[string]map[int32]connection.Committed // our real commits, by topic
+	isNew       map[string]bool
+	subscribers []string
+}
+
+func newAnswers() answers {
+	return answers{groups: map[string]kafkaadmin.GroupState{}, isNew: map[string]bool{}}
 }
 
 func (f *finder) begin(partitions []evidence.Partition) evidence.Search {
-	s := &search{finder: f, wanted: partitions, leftTo: map[string]string{}, others: f.searchOthers(partitions)}
-	for _, p := range partitions {
-		s.leftTo[p.Topic] = f.left.groupOf(p.Topic)
+	return f.newSearch(partitions)
+}
+
+func (f *finder) newSearch(partitions []evidence.Partition) *search {
+	s := &search{
+		finder: f, wanted: partitions, others: f.searchOthers(partitions), answers: newAnswers(), left: map[string]evidence.Left{},
+		finished: map[partitionID]*evidence.OtherCommit{}, handovers: map[partitionID]*evidence.Checkpoint{},
 	}
 	for _, p := range partitions {
-		if !f.mayLeave(p) {
-			delete(s.leftTo, p.Topic)
-		}
+		s.left[p.Topic] = f.topics.get(p.Topic).left.Left
 	}
 	return s
 }
 
 // Continue implements evidence.Search. A group that was found counts even if others cannot be searched.
 func (s *search) Continue(ctx context.Context) error {
-	s.members = map[string][]kafkaadmin.GroupMember{}
+	s.answers = newAnswers()
 	if !s.planned {
 		if err := s.plan(ctx); err != nil {
 			return err
 		}
 	}
-	incomplete := s.others.Continue(ctx)
-	return cmp.Or(incomplete, s.decide(ctx))
+	withdrawn := map[string]bool{} // A claim counts only if it was published before the search for others.
+	for topic := range s.searched {
+		withdrawn[topic] = s.topics.withdrawn(topic)
+	}
+	incomplete := cmp.Or(s.others.Continue(ctx), s.findSubscribers(ctx))
+	incomplete = cmp.Or(incomplete, s.findReaders(ctx))
+	failure := incomplete
+	for topic := range s.searched {
+		failure = cmp.Or(failure, s.decide(ctx, topic, withdrawn[topic], incomplete == nil))
+	}
+	return failure
 }
 
 // AddTo implements evidence.Search.
 func (s *search) AddTo(f *evidence.Facts, p evidence.Partition, incomplete error) {
 	s.others.AddTo(f, p, incomplete)
-	f.LeftTo = s.leftTo[p.Topic]
+	f.Left = s.left[p.Topic]
+	f.Reader = s.finished[partitionID{p.Topic, p.ID}]
+	f.Handover = s.handovers[partitionID{p.Topic, p.ID}]
 }
 
 // plan chooses the partitions to search. A topic that is still left alone needs no search of all groups.
 func (s *search) plan(ctx context.Context) (err error) {
-	s.states, err = s.cluster.DescribeTopics(ctx, slices.Collect(maps.Keys(s.leftTo))...)
+	s.states, err = s.cluster.DescribeTopics(ctx, slices.Collect(maps.Keys(s.left))...)
 	if err != nil {
 		return err
 	}
 	s.review(ctx)
+	s.searched = map[string][]evidence.Partition{}
 	for _, p := range s.wanted {
-		if int(p.ID) >= len(s.states[p.Topic].Partitions) {
-			s.searched = append(s.searched, p)
+		if s.left[p.Topic].Group == "" {
+			s.searched[p.Topic] = append(s.searched[p.Topic], p)
 		}
 	}
-	for topic, state := range s.states {
-		for _, p := range state.Partitions {
-			s.searched = append(s.searched, evidence.Partition{Topic: topic, ID: p.ID})
+	var all []evidence.Partition
+	for topic, partitions := range s.searched {
+		if s.lacksCommit(topic) {
+			s.searched[topic] = withSiblings(partitions, s.states[topic])
 		}
+		all = append(all, s.searched[topic]...)
 	}
-	s.searched = slices.DeleteFunc(s.searched, func(p evidence.Partition) bool { return s.leftTo[p.Topic] != "" })
-	s.others = s.searchOthers(s.searched)
+	s.others = s.searchOthers(all)
 	s.planned = true
 	return nil
 }
 
+// withSiblings adds the other partitions of the topic.
+func withSiblings(partitions []evidence.Partition, topic kafkaadmin.TopicState) []evidence.Partition {
+	all := slices.Clone(partitions)
+	for _, sibling := range topic.Partitions {
+		if !slices.ContainsFunc(partitions, func(p evidence.Partition) bool { return p.ID == sibling.ID }) {
+			all = append(all, evidence.Partition{Topic: partitions[0].Topic, ID: sibling.ID})
+		}
+	}
+	return all
+}
+
+// lacksCommit reports whether a wanted partition of the topic has no real commit.
+func (s *search) lacksCommit(topic string) bool {
+	return slices.ContainsFunc(s.wanted, func(p evidence.Partition) bool { return p.Topic == topic && p.Commit.Missing() })
+}
+
 // review looks again at the topics that were left alone before. A failed request changes nothing.
 func (s *search) review(ctx context.Context) {
-	known := maps.Clone(s.leftTo)
-	maps.DeleteFunc(known, func(_, group string) bool { return group == "" })
-	committed, _ := s.withOwnCommit(ctx, known)
-	for _, topic := range committed {
-		s.left.remove(topic)
-	}
 	failed := map[string]bool{}
-	for topic, group := range known {
-		if !failed[group] {
-			subscribes, err := s.subscribes(ctx, group, topic)
+	for topic := range s.left {
+		state := s.topics.get(topic)
+		if group := state.left.Group; group != "" && !failed[group] {
+			err := s.reviewTopic(ctx, topic, &state)
 			failed[group] = err != nil
 			if err == nil {
-				deleted := errors.Is(s.states[topic].Err, connection.ErrUnknownTopic) // Members keep such a topic until they rebalance.
-				s.left.observe(topic, s.states[topic].ID, subscribes && !deleted, time.Now())
+				state = s.topics.put(topic, state)
 			}
 		}
-		s.leftTo[topic] = s.left.groupOf(topic)
+		s.left[topic] = state.left.Left
 	}
 }
 
-// decide applies the rule to the commits that were found so far.
-func (s *search) decide(ctx context.Context) error {
-	running, err := s.runningGroups(ctx)
+// reviewTopic clears state.left if the reason for it may have ended.
+func (s *search) reviewTopic(ctx context.Context, topic string, state *topicState) error {
+	left := &state.left
+	other, err := s.describe(ctx, left.Group)
 	if err != nil {
 		return err
 	}
-	for _, find := range []func(context.Context, map[string]string) ([]string, error){s.withOwnCommit, s.withCheckpoint} {
-		ours, err := find(ctx, running)
-		if err != nil {
-			return err
-		}
-		for _, topic := range ours {
-			delete(running, topic)
-			delete(s.leftTo, topic)
-		}
+	stance := stanceOf(other, topic)
+	deleted := errors.Is(s.states[topic].Err, connection.ErrUnknownTopic) // Members keep such a topic until they rebalance.
+	left.observe(stance != absent && !deleted, time.Now())
+	var released bool
+	if left.Kind == evidence.ToReader {
+		released, err = s.operatorTakes(ctx, topic)
+	} else {
+		released, err = s.handsOver(ctx, topic, stance, state)
 	}
-	for topic, group := range running {
-		s.leftTo[topic] = group
-		s.left.add(topic, s.states[topic].ID, group)
+	if err != nil {
+		return err
+	}
+	own, err := s.ownCommits(ctx, topic)
+	if err != nil {
+		return err
+	}
+	changed := !left.id.Matches(s.states[topic].ID) || !maps.Equal(own, left.own)
+	gone := stance == waits || left.absentFor >= takeAfter
+	if released || changed || gone {
+		state.left = leftTopic{}
 	}
 	return nil
 }
 
-// runningGroups returns, for each undecided topic that has one, another group with a real commit and a member for it.
-func (s *search) runningGroups(ctx context.Context) (map[string]string, error) {
-	running := map[string]string{}
-	for _, p := range s.searched {
-		if group, applies := s.leftTo[p.Topic]; !applies || group != "" {
-			continue
-		}
-		var facts evidence.Facts
-		s.others.AddTo(&facts, p, nil)
-		for _, commit := range facts.Others {
-			if commit.Stopped || running[p.Topic] != "" {
-				continue
-			}
-			subscribes, err := s.subscribes(ctx, commit.Group, p.Topic)
-			if err != nil {
-				return nil, err
-			}
-			if subscribes {
-				running[p.Topic] = commit.Group
-			}
+// decide applies the rules to what was found so far. withdrawn is true if other groups did not see our claim during the search.
+func (s *search) decide(ctx context.Context, topic string, withdrawn, complete bool) error {
+	state := s.topics.get(topic)
+	var o obstacle
+	if !state.taken {
+		var err error
+		if o, err = s.findObstacle(ctx, topic, state); err != nil {
+			return err
 		}
 	}
-	return running, nil
+	if o.Group == "" && !complete {
+		return nil
+	}
+	state.left = leftTopic{}
+	state.waiting = o.Group != "" && !o.keepsClaim
+	switch {
+	case o.Kind != evidence.Undecided:
+		if err := s.leave(ctx, topic, o.Left, &state); err != nil {
+			return err
+		}
+	case o.Group == "" && !withdrawn:
+		state.taken = true
+	case state.undecidedSince.IsZero():
+		state.undecidedSince = time.Now()
+	}
+	if !s.topics.put(topic, state).taken {
+		o.Group = cmp.Or(o.Group, s.group) // Without an obstacle, it waits for our own group to publish the claim.
+		s.left[topic] = o.Left
+		return nil
+	}
+	s.left[topic] = evidence.Left{}
+	return cmp.Or(s.findFinished(ctx, topic, state), s.findHandovers(ctx, topic, state))
 }
 
-// subscribes reports whether a group is seen to have a member for a topic. A group that has handed the topic over keeps its
-// commits and its members, and must not block the topic.
-func (s *search) subscribes(ctx context.Context, group, topic string) (bool, error) {
-	if _, known := s.members[group]; !known {
-		state, err := s.cluster.DescribeGroup(ctx, group)
-		refused := errors.Is(err, connection.ErrForbidden) || errors.Is(err, connection.ErrUnsupported)
-		if err != nil && !refused {
-			return false, err
-		}
-		s.members[group] = state.Members
+func (s *search) leave(ctx context.Context, topic string, to evidence.Left, state *topicState) (err error) {
+	state.undecidedSince = time.Time{}
+	state.left = leftTopic{Left: to, id: s.states[topic].ID}
+	if state.left.own, err = s.ownCommits(ctx, topic); err != nil {
+		return err
 	}
-	return slices.ContainsFunc(s.members[group], func(m kafkaadmin.GroupMember) bool {
-		rebalancing := m.Subscription == nil
-		return rebalancing || slices.Contains(m.Subscription.Topics, topic)
-	}), nil
+	if to.Kind == evidence.ToReader {
+		state.reader = to.Group
+		return nil
+	}
+	return s.compareRules(ctx, &state.left)
 }
 
-// withOwnCommit returns those keys of topics for which our group has a real commit.
-func (s *search) withOwnCommit(ctx context.Context, topics map[string]string) (found []string, _ error) {
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(topics)), func(topic string) bool { return s.states[topic].Err != nil })
-	if len(names) == 0 {
-		return nil, nil
+// describe returns a group's state. One that the ACLs hide has no members.
+func (s *search) describe(ctx context.Context, group string) (kafkaadmin.GroupState, error) {
+	if state, known := s.answers.groups[group]; known {
+		return state, nil
 	}
-	commits, err := s.cluster.LastCommitted(ctx, s.group, names...)
-	for topic, partitions := range commits {
-		for _, c := range partitions {
-			if !evidence.Classify(s.states[topic].ID, c.Offset, c.Metadata).Missing() {
-				found = append(found, topic)
-				break
-			}
-		}
+	state, err := s.cluster.DescribeGroup(ctx, group)
+	if err != nil && !refused(err) {
+		return state, err
 	}
-	return found, err
+	s.answers.groups[group] = state
+	return state, nil
 }
 
-// withCheckpoint returns those keys of topics for which our group has a checkpoint.
-func (s *search) withCheckpoint(ctx context.Context, topics map[string]string) (found []string, _ error) {
-	if len(topics) == 0 || s.searchCheckpoints == nil {
-		return nil, nil
+func refused(err error) bool {
+	return errors.Is(err, connection.ErrForbidden) || errors.Is(err, connection.ErrUnsupported)
+}
+
+// ownCommits returns our group's real commits for a topic.
+func (s *search) ownCommits(ctx context.Context, topic string) (map[int32]connection.Committed, error) {
+	if s.answers.own == nil && s.states[topic].Err == nil {
+		names := slices.DeleteFunc(slices.Collect(maps.Keys(s.left)), func(name string) bool { return s.states[name].Err != nil })
+		commits, err := s.cluster.LastCommitted(ctx, s.group, names...)
+		if err != nil {
+			return nil, err
+		}
+		for name, partitions := range commits {
+			maps.DeleteFunc(partitions, func(_ int32, c connection.Committed) bool {
+				return evidence.Classify(s.states[name].ID, c.Offset, c.Metadata).Missing()
+			})
+		}
+		s.answers.own = commits
 	}
-	partitions := slices.DeleteFunc(slices.Clone(s.searched), func(p evidence.Partition) bool { return topics[p.Topic] == "" })
-	checkpoints := s.searchCheckpoints(partitions)
+	return s.answers.own[topic], nil
+}
+
+// isNew reports whether our group has no real commit or checkpoint for any partition of a topic.
+func (s *search) isNew(ctx context.Context, topic string) (bool, error) {
+	if !s.lacksCommit(topic) {
+		return false, nil
+	}
+	own, err := s.ownCommits(ctx, topic)
+	if err != nil || len(own) > 0 {
+		return false, err
+	}
+	if s.searchCheckpoints == nil {
+		return true, nil
+	}
+	if isNew, known := s.answers.isNew[topic]; known {
+		return isNew, nil
+	}
+	all := slices.Concat(slices.Collect(maps.Values(s.searched))...)
+	all = slices.DeleteFunc(all, func(p evidence.Partition) bool { return !s.lacksCommit(p.Topic) })
+	checkpoints := s.searchCheckpoints(all)
 	if err := checkpoints.Continue(ctx); err != nil {
-		return nil, err
+		return false, err
 	}
-	for _, p := range partitions {
+	for _, p := range all {
 		facts := evidence.Facts{TopicID: s.states[p.Topic].ID, Committed: -1}
 		checkpoints.AddTo(&facts, p, nil)
-		if facts.WasRead() {
-			found = append(found, p.Topic)
-		}
+		soFar, known := s.answers.isNew[p.Topic]
+		s.answers.isNew[p.Topic] = (soFar || !known) && !facts.WasRead()
 	}
-	return found, nil
+	return s.answers.isNew[topic], nil
+}
+
+func commitsIn(search evidence.Search, p evidence.Partition) []evidence.OtherCommit {
+	var facts evidence.Facts
+	search.AddTo(&facts, p, nil)
+	return facts.Others
 }

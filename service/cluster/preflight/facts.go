@@ -269,6 +269,9 @@ type LeftTopic struct{ Name, Why, Do string }
 
 // OtherGroup is another scheduler's consumer group that has commits for our sources.
 type OtherGroup struct {
+	// MayGiveWay is true if the group may have just started, and be about to leave the topics alone.
+	MayGiveWay bool
+
 	ID      string
 	Topics  []string // our source topics for which that group has commits
 	Reading []string // the topics in Topics that a member of that group subscribes to now

@@ -134,10 +134,10 @@ func (j *judge) otherGroups() {
 			j.add(IDOtherGroup, Fail, g.ID, fmt.Sprintf("scheduler group %q also reads %s: with group %q, every record is delivered twice", g.ID, listNames(g.Reading), j.Settings.Group),
 				"stop one of the groups, or give them sources that do not overlap")
 		case j.continues(g.ID):
-			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: this group lacks its progress and holds the overdue records, and running both delivers records twice", g.ID, listNames(g.Topics))+j.whileRunning(),
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: this group lacks its progress and holds the overdue records", g.ID, listNames(g.Topics))+j.whileRunning(),
 				continueGroup(g.ID))
 		default:
-			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading: running both delivers records twice", g.ID, listNames(g.Topics)),
+			j.add(IDOtherGroup, Warn, g.ID, fmt.Sprintf("scheduler group %q has commits for %s and is not reading", g.ID, listNames(g.Topics)),
 				"keep this group.id, and delete that group's commits for these topics once this group runs and holds no record. To go back to it after that, use scheduler offsets copy")
 		}
 	}
@@ -158,5 +158,5 @@ func (j *judge) whileRunning() string {
 	if len(j.Group.Members) == 0 {
 		return ""
 	}
-	return ". If only a pattern matches these topics, running members may leave them alone until 10 minutes after that group's stop: see scheduler status"
+	return ". Running members may leave them alone until 10 minutes after that group's stop: see scheduler status"
 }

@@ -37,7 +37,7 @@ func (j *judge) retryReaders() {
 			continue
 		}
 		j.add(IDRetryReader, Warn, r.Topic, fmt.Sprintf("consumer group %q has commits for this retry topic, and may read it again: %s", r.Group, effect),
-			"if that group is retired, delete it; otherwise "+separate)
+			"if that group is retired, delete it once the scheduler runs and holds no record; otherwise "+separate)
 	}
 	const grant = "grant DESCRIBE on the cluster and on all groups (scheduler topics acls --checks)"
 	open := j.Security.Known && !j.Security.Secured

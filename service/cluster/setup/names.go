@@ -17,12 +17,14 @@ func Named(topics []string) []string {
 }
 
 // SourceNames is Named for the topics of all sources.
-func SourceNames(c *config.Config) []string {
-	var topics []string
+func SourceNames(c *config.Config) []string { return Named(SourceTopics(c)) }
+
+// SourceTopics returns the names and patterns of all sources.
+func SourceTopics(c *config.Config) (topics []string) {
 	for i := range c.Sources {
 		topics = append(topics, c.Sources[i].Topics...)
 	}
-	return Named(topics)
+	return topics
 }
 
 // DeadLetterNames is Named for the topics that the DLQ service reads.

@@ -2,8 +2,10 @@ package runner
 
 import (
 	"context"
+	"math"
 	"time"
 
+	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
 	starts "delay-scheduler/internal/offset/evidence"
@@ -19,16 +21,22 @@ func (p *partition) awaitOwnership(ctx context.Context, c kafkaio.Claim) error {
 	defer cancel()
 	for {
 		search := p.ownership.Begin([]starts.Partition{at})
-		p.lookUp(ctx, p.ownership.Name, search.Continue)
+		limit := time.Duration(math.MaxInt64)
+		if !at.Commit.Missing() {
+			limit = lookup.TrustedWait
+		}
+		limited, stop := context.WithTimeout(ctx, limit)
+		p.lookUp(limited, p.ownership.Name, search.Continue)
+		stop()
 		var facts starts.Facts
 		search.AddTo(&facts, at, nil)
 		p.status.update(func(s *state) {
-			s.leftTo = facts.LeftTo
-			if s.leftTo != "" {
+			s.left = facts.Left
+			if s.left.Group != "" {
 				s.busySince = time.Time{}
 			}
 		})
-		if facts.LeftTo == "" || !wait.Sleep(ctx, starts.LeftToInterval) {
+		if facts.Left.Group == "" || !wait.Sleep(ctx, starts.LeftInterval) {
 			return context.Cause(ctx)
 		}
 	}

@@ -44,14 +44,14 @@ const gapReported = time.Hour
 
 // state is a partition's health, for Runner.Troubles and the metrics.
 type state struct {
-	usable    bool   // the topic's settings allow runs
-	stopped   bool   // the topic's settings were read, and prevent runs
-	deleted   bool   // the brokers no longer know the topic
-	settings  string // what is wrong with the topic's settings
-	warning   string // the last logged warning about those settings
-	twice     int    // how many schedule names are in more than one partition
-	letters   string // why dead letters cannot be written
-	leftTo    string // the group to which the topic is left
+	usable    bool        // the topic's settings allow runs
+	stopped   bool        // the topic's settings were read, and prevent runs
+	deleted   bool        // the brokers no longer know the topic
+	settings  string      // what is wrong with the topic's settings
+	warning   string      // the last logged warning about those settings
+	twice     int         // how many schedule names are in more than one partition
+	letters   string      // why dead letters cannot be written
+	left      starts.Left // the group to which the topic is left
 	busySince time.Time
 	err       error // the latest error in checking the topic, reading it or writing runs; cleared when partition.round succeeds
 	counts    counts
@@ -125,7 +125,7 @@ func (r *Runner) Troubles() []kafkaio.Trouble {
 			why = s.err.Error()
 		}
 		add(!s.stopped && !s.busySince.IsZero() && time.Since(s.busySince) > stalledAfter, ReasonRunner, subject, "runs are waiting: "+why)
-		add(s.leftTo != "", scheduler.DegradedOtherGroup, p.topic, starts.WhyLeft(s.leftTo)+": "+starts.LeftAdvice)
+		add(s.left.Kind != starts.Undecided, scheduler.DegradedOtherGroup, p.topic, s.left.Why()+": "+s.left.Advice(p.topic))
 		add(s.settings != "", ReasonTopic, p.topic, s.settings)
 		add(s.letters != "", ReasonLetters, subject, s.letters)
 		add(s.repairErr != nil, ReasonRepair, subject, s.describeRepairs())
