@@ -64,7 +64,7 @@ func TestHandlerLearnsBusinessTopicOfRetry(t *testing.T) {
 	}
 }
 
-func TestFailureIsLoggedWithItsErrorAndStack(t *testing.T) {
+func TestFailureIsLoggedWithItsStackAndOnlyAtDebugLevelWithItsText(t *testing.T) {
 	bubble(t, func(t *testing.T, k *cluster) {
 		k.append("orders", 0, "bad", "bug")
 		core, logs := observer.New(zap.DebugLevel)
@@ -77,13 +77,16 @@ func TestFailureIsLoggedWithItsErrorAndStack(t *testing.T) {
 		s.join(0)
 		after(10 * time.Second)
 		s.stop()
-		failures := logs.FilterMessageSnippet("the handler failed").All()
+		failures := logs.FilterMessageSnippet("the handler").All()
 		var got []string
 		for _, f := range failures {
 			got = append(got, fmt.Sprint(f.Level, ": ", f.ContextMap()["error"]))
 		}
-		require.Equal(t, []string{"debug: the provider is down", "info: the provider is down", "warn: panic: no account"}, got)
-		require.Contains(t, failures[2].ContextMap()["stack"], "call_test.go")
+		require.Equal(t, []string{
+			"debug: <nil>", "debug: the provider is down", "info: <nil>", "debug: the provider is down", "warn: <nil>", "debug: panic: no account",
+		}, got)
+		require.Contains(t, failures[4].ContextMap()["stack"], "call_test.go")
+		require.NotRegexp(t, `\(\{?0x`, failures[4].ContextMap()["stack"], "the values of arguments")
 	})
 }
 

@@ -1,6 +1,7 @@
 package retry
 
 import (
+	"regexp"
 	"time"
 
 	"go.uber.org/zap"
@@ -176,16 +177,19 @@ func (p *partition) logFailure(t *task, f *fault, s decision) {
 		text = "the handler failed; the record goes to the dead-letter topic"
 	case retryQuickly, retryInPlace:
 	}
-	entry := p.log.Check(level, text)
-	if entry == nil {
-		return
+	if entry := p.log.Check(level, text); entry != nil {
+		fields := []zap.Field{zap.Int64("offset", t.offset), zap.String("class", f.class)}
+		if f.stack != "" {
+			fields = append(fields, zap.String("stack", stackArguments.ReplaceAllString(f.stack, "(...)")))
+		}
+		entry.Write(fields...)
 	}
-	fields := []zap.Field{zap.Int64("offset", t.offset), zap.String("class", f.class), zap.String("error", f.message)}
-	if f.stack != "" {
-		fields = append(fields, zap.String("stack", f.stack))
-	}
-	entry.Write(fields...)
+	// An error's text or a panic's value may quote the payload or a credential.
+	p.log.Debug("the handler's error", zap.Int64("offset", t.offset), zap.String("error", f.message))
 }
+
+// stackArguments matches the values of the arguments in a stack trace, where a number can be an account's.
+var stackArguments = regexp.MustCompile(`(?m)\([^()\n]+\)$`)
 
 // settle marks the records that a worker has handled, j.tasks[:done], as complete. It skips those that are already marked.
 func (p *partition) settle(j *job, done int) {

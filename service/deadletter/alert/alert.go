@@ -217,7 +217,9 @@ func (a *Alerter) lines(alerts []Alert) {
 			continue
 		}
 		a.log.Warn(alerts[i].Kind.headline(), zap.String("group", string(g.ID)), zap.String("topic", g.Topic), zap.String("reason", g.Reason),
-			zap.String("class", g.Class), zap.String("pattern", g.Pattern), zap.Int64("open", g.Open))
+			zap.String("class", g.Class), zap.Int64("open", g.Open))
+		// A pattern keeps the words of an error's text, which may name a customer or quote a credential.
+		a.log.Debug("the error group's message", zap.String("group", string(g.ID)), zap.String("pattern", g.Pattern))
 	}
 	if len(alerts) > maxAlerts {
 		a.log.Warn("dead letters: more error groups have alerts", zap.Int("groups", groupsIn(alerts[maxAlerts:])))

@@ -104,7 +104,7 @@ func start(t *testing.T, r *receiver, change ...func(*Options)) *fixture {
 	for _, c := range change {
 		c(&o)
 	}
-	core, logs := observer.New(zapcore.DebugLevel)
+	core, logs := observer.New(zapcore.InfoLevel)
 	reg := prometheus.NewRegistry()
 	a, err := New(o, zap.New(core), reg)
 	require.NoError(t, err)
