@@ -7,6 +7,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -169,6 +171,33 @@ func TestSchedulersDeadLetterWithoutPayloadIsReplayedLikeAWholeOne(t *testing.T)
 		return lines
 	}
 	require.Equal(t, outcome("buy"), outcome("pay"))
+}
+
+func TestDeadLetterWithoutPayloadIsEditedUnderItsMask(t *testing.T) {
+	t.Parallel()
+	const token, card = "an-operators-token-of-some-length", "4242424242424242"
+	d := newDLQCLI(t, "allow_edits: true", "mask: [card]")
+	for _, suffix := range []string{"pay", "salaries", "pay-dlq", "pay-billing-redelivery"} {
+		d.createWith(suffix, 1, map[string]string{"message.timestamp.type": "CreateTime"})
+	}
+	d.produce(
+		d.pointerTo(d.keyed("pay", "k", []byte(`{"card":"`+card+`","total":-12}`)), "pay"),
+		d.pointerTo(d.keyed("salaries", "k", []byte(`{"salary":90000}`)), "salaries"),
+	)
+	service := d.read("--set", "http.token="+token)
+	d.await(2)
+
+	form := service.call(token, "/ui/dead-letters-edit?at="+d.topic("pay-dlq")+"/0/0", "")
+	require.Contains(t, form, "-12")
+	require.NotContains(t, form, card)
+	const edit = `{"by": "ann", "filter": {"positions": ["%s/0/%d"]}, "edit": {"value": "{\"card\":\"***\",\"total\":12}"}}`
+	service.call(token, "/v1/dead-letters/replays", fmt.Sprintf(edit, d.topic("pay-dlq"), 0))
+	require.JSONEq(t, `{"card":"`+card+`","total":12}`, string(d.committedRecords("pay-billing-redelivery", 1)[0].Value))
+
+	api := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: service.listen})
+	refusal := callThrough(api, "/v1/dead-letters/plan", fmt.Sprintf(edit, d.topic("pay-dlq"), 1), "Authorization", "Bearer "+token)
+	require.Contains(t, refusal, "does not have its dead letters in")
+	require.NotContains(t, refusal, "90000")
 }
 
 func (w *testEnv) committedRecords(suffix string, n int) []*kgo.Record {
