@@ -4,9 +4,13 @@ package compat
 
 import (
 	"errors"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testpostgres"
 )
 
 // endReplayLeases saves waiting for the lease of a killed replay to end.
@@ -55,4 +59,33 @@ func TestReplayStaysInDoubtAfterUpgradeAndRollback(t *testing.T) {
 		require.Equal(t, replay{ID: half.ID, State: "done", Selected: n, Sent: n}, done)
 		require.Len(t, d.committedRecords(d.name), n/2+half.Left)
 	})
+}
+
+// Only a store that the current version made knows its birth, and it keeps that through a rollback.
+func TestStoreKeepsItsBirthAfterUpgradeAndRollback(t *testing.T) {
+	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
+		t.Run("sqlite", func(t *testing.T) { replayOldDeadLetters(t, from, to, "") })
+		t.Run("postgres", func(t *testing.T) { replayOldDeadLetters(t, from, to, testpostgres.Need(t)) })
+	})
+}
+
+func replayOldDeadLetters(t *testing.T, creator, other version, postgres string) {
+	d := deploy(t, 1, "store: "+strconv.Quote(postgres))
+	died := strconv.FormatInt(time.Now().AddDate(0, -1, 0).UnixMilli(), 10)
+	want := d.produce(d.record("-dlq", 0, "old", "original-topic", d.name, "dlq-reason", "NON_RETRYABLE", "dlq-time", died))
+	for _, v := range []version{creator, other} {
+		s := d.start(v, "dlq", "run")
+		s.awaitIncidents(1)
+		s.stop()
+	}
+
+	_, err := output("", current.binary, "dlq", "replay", d.name+"-dlq", "--yes", "-c", d.config)
+	if creator.name == current.name {
+		require.ErrorContains(t, err, "the incident store was created at")
+		id := decode[[]replay](t, d.cli(other, "dlq", "replays", "-o", "json"))[0].ID
+		d.cli(other, "dlq", "replay", "--resume", id, "--again", "--yes")
+	} else {
+		require.NoError(t, err)
+	}
+	d.requireDelivered(d.name, want)
 }

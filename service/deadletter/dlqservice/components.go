@@ -81,7 +81,7 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 		return p, err
 	}
 	p.closers.Add("alerts", func(ctx context.Context) error { alerter.Close(ctx); return nil })
-	history := &deadLetterHistory{admin: clients.admin, config: c}
+	history := &deadLetterHistory{admin: clients.admin, config: c, store: incidents}
 	p.reader, err = deadletter.NewReader(deadletter.ReaderOptions{
 		Cluster: clusterID(clients.admin), Retention: c.DeadLetters.Retention, Mask: c.DeadLetters.Mask,
 		Gauges: incidents, History: history.end,

@@ -2,6 +2,7 @@ package dlqservice
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/deadletter/store"
 )
 
 func deadLetterTopics(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config) ([]kafkaadmin.TopicInfo, error) {
@@ -23,6 +25,7 @@ func deadLetterTopics(ctx context.Context, admin *kafkaadmin.Admin, c *config.Co
 type deadLetterHistory struct {
 	admin  *kafkaadmin.Admin
 	config *config.Config
+	store  *store.Store
 
 	mu     sync.Mutex // guards the fields below; held during the lookup, so that only one runs
 	loaded bool
@@ -53,7 +56,29 @@ func (h *deadLetterHistory) load(ctx context.Context) (err error) {
 	if h.topics, err = deadLetterTopics(ctx, h.admin, h.config); err != nil {
 		return err
 	}
-	h.bounds, _, err = h.admin.AllBounds(ctx, inspect.TopicNames(h.topics)...)
+	if h.bounds, _, err = h.admin.AllBounds(ctx, inspect.TopicNames(h.topics)...); err != nil {
+		return err
+	}
+	err = h.noteEarlierReplays(ctx)
 	h.loaded = err == nil
 	return err
+}
+
+// noteEarlierReplays tells an empty store if Kafka has checkpoints, which can only be those of another store.
+func (h *deadLetterHistory) noteEarlierReplays(ctx context.Context) error {
+	read, err := h.store.ReadTopics(ctx)
+	if err != nil || len(read) > 0 {
+		return err
+	}
+	for topic := range h.bounds {
+		checkpoints, err := checkpointReader{h.admin, setup.ReplayGroup(h.config), topic}.read(ctx, h.admin.LastCommitted)
+		switch {
+		case errors.Is(err, deadletter.ErrStuck): // A service that may not replay still ingests.
+		case err != nil:
+			return fmt.Errorf("read the replay checkpoints of %s: %w", topic, err)
+		case len(checkpoints) > 0:
+			return h.store.MarkSuccessor(ctx)
+		}
+	}
+	return nil
 }

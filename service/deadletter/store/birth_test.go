@@ -25,9 +25,10 @@ func TestOnlyUntouchedDeadLettersFromBeforeTheStoreAreInherited(t *testing.T) {
 		_, err = s.Begin(ctx, "r", deadletter.Request{}, 3)
 		require.NoError(t, err)
 		age := func() time.Duration {
-			died, birth, err := s.OldestInherited(ctx, "r")
+			found, err := s.Inherited(ctx, "r")
 			require.NoError(t, err)
-			return birth.Sub(died)
+			require.False(t, found.Successor)
+			return found.Birth.Sub(found.Oldest)
 		}
 		require.Equal(t, 2*month, age())
 
@@ -36,14 +37,18 @@ func TestOnlyUntouchedDeadLettersFromBeforeTheStoreAreInherited(t *testing.T) {
 		_, err = s.End(ctx, "r", deadletter.ReplayStopped, "")
 		require.NoError(t, err)
 		stoppedReplay(t, s, "next", deadletter.Request{}, "")
-		oldest, _, err := s.OldestInherited(ctx, "next")
+		for range 2 {
+			require.NoError(t, s.MarkSuccessor(ctx))
+		}
+		found, err := d.open(t).Inherited(ctx, "next")
 		require.NoError(t, err)
-		require.Equal(t, start.Add(-month), oldest, "the skipped one needs no second consent")
+		require.Equal(t, deadletter.Inherited{Oldest: start.Add(-month), Birth: start, Successor: true}, found, "the skipped one needs no second consent")
 
 		_, err = s.db.ExecContext(ctx, "delete from version where version_id < 0")
 		require.NoError(t, err)
-		oldest, _, err = d.open(t).OldestInherited(ctx, "next")
+		require.NoError(t, s.MarkSuccessor(ctx))
+		found, err = d.open(t).Inherited(ctx, "next")
 		require.NoError(t, err)
-		require.Zero(t, oldest, "an older release made the store")
+		require.Zero(t, found, "an older release made the store")
 	})
 }
