@@ -2,12 +2,12 @@ package dlqservice
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
@@ -72,11 +72,10 @@ func (h *deadLetterHistory) noteEarlierReplays(ctx context.Context) error {
 	}
 	for topic := range h.bounds {
 		checkpoints, err := checkpointReader{h.admin, setup.ReplayGroup(h.config), topic}.read(ctx, h.admin.LastCommitted)
-		switch {
-		case errors.Is(err, deadletter.ErrStuck): // A service that may not replay still ingests.
-		case err != nil:
+		if err != nil && (ctx.Err() != nil || group.Unanswered(err)) { // A service that may not replay still ingests.
 			return fmt.Errorf("read the replay checkpoints of %s: %w", topic, err)
-		case len(checkpoints) > 0:
+		}
+		if len(checkpoints) > 0 {
 			return h.store.MarkSuccessor(ctx)
 		}
 	}
