@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,7 +117,7 @@ func (o *ReplayerOptions) consumerOf(p *pointer, dlq string) (delay.Failure, boo
 	if o.deadLettersTo(f.Topic, dlq) {
 		return f, true
 	}
-	name, redelivery := strings.CutSuffix(f.Topic, strings.TrimPrefix(delay.RedeliveryTopic("", ""), "-"))
+	name, redelivery := strings.CutSuffix(f.Topic, "-redelivery")
 	for i := range name {
 		f.Topic = name[:i]
 		f.Group = name[i+1:]
@@ -138,9 +139,10 @@ func (o *ReplayerOptions) isRedelivered(rec *delay.Record, consumer *delay.Failu
 	if group := delay.Find(rec.Headers, delay.HeaderTargetGroup); group != nil {
 		return string(group) == consumer.Group
 	}
-	// A replayed record names no group. It may come from any topic, but not from the other reading of the name.
-	origin, _ := locate(o.Layouts, string(delay.Find(rec.Headers, delay.HeaderOriginalTopic)))
-	return origin == consumer.Topic || origin != "" && !strings.HasPrefix(rec.Topic, origin+"-")
+	// A replayed or delayed record names no group. It may come from any topic, but not from another reading of the name.
+	source, _, _ := strings.Cut(string(delay.Find(rec.Headers, delay.HeaderDelayID)), "/")
+	origin, _ := locate(o.Layouts, cmp.Or(string(delay.Find(rec.Headers, delay.HeaderOriginalTopic)), source))
+	return origin == consumer.Topic || !strings.HasPrefix(rec.Topic, origin+"-")
 }
 
 // originals reads the records that the pointers of one dead-letter topic stand for, one at a time. It is not safe for concurrent use.

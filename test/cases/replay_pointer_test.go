@@ -241,6 +241,7 @@ func TestReplayFollowsAPointerOnlyToItsOwnRecord(t *testing.T) {
 	d.produce(
 		twice, &kgo.Record{Topic: twice.Topic, Key: twice.Key, Headers: twice.Headers},
 		d.pointerTo(d.keyed("pay-billing-redelivery", "retried", order, home, text("target-group", "billing")), "pay"),
+		d.pointerTo(d.keyed("pay-billing-redelivery", "put off", order, text("delay-id", d.topic("pay-delay")+"/0/9/1")), "pay"),
 		d.pointerTo(old, "pay"), d.pointerTo(deleted, "pay", home),
 		changed("key", func(r *kgo.Record) { r.Key = []byte("other key") }),
 		changed("size", func(r *kgo.Record) { r.Value = []byte("1") }),
@@ -253,19 +254,19 @@ func TestReplayFollowsAPointerOnlyToItsOwnRecord(t *testing.T) {
 		d.pointerTo(d.keyed("salaries-delay", "unrelated source", secret), "salaries", home),
 		d.pointerTo(d.keyed("pay-eu-billing-redelivery", "ambiguous", secret, text("target-group", "billing")), "pay-eu", home, text("target-group", "eu-billing")),
 	)
-	d.filled(15)
+	d.filled(16)
 
-	require.Regexp(t, "without payload.*: 15, such as", d.paymentWarnings())
+	require.Regexp(t, "without payload.*: 16, such as", d.paymentWarnings())
 	require.Zero(t, d.planPayments("--field", "salary=90000").Total)
-	require.EqualValues(t, 5, d.planPayments("--field", "customer=c9").Total)
+	require.EqualValues(t, 6, d.planPayments("--field", "customer=c9").Total)
 	const edit = `while read -r r; do case $r in *salary*) exit 1;; esac; echo '{"edit":{"value_json":{"customer":"c8"}}}'; done`
 	done := d.replayPayments("--precheck", edit)
-	require.Equal(t, []int64{3, 1, 12}, []int64{done.Sent, done.Merged, done.Skipped}, d.notes())
+	require.Equal(t, []int64{4, 1, 12}, []int64{done.Sent, done.Merged, done.Skipped}, d.notes())
 	var got []string
-	for _, r := range d.committedRecords("pay-billing-redelivery", 3)[1:] {
+	for _, r := range d.committedRecords("pay-billing-redelivery", 5)[2:] {
 		got = append(got, string(r.Key)+" "+string(r.Value))
 	}
-	require.Equal(t, []string{`twice {"customer":"c8"}`, `retried {"customer":"c8"}`}, got)
+	require.Equal(t, []string{`twice {"customer":"c8"}`, `retried {"customer":"c8"}`, `put off {"customer":"c8"}`}, got)
 	notes := d.notes()
 	for key, want := range map[string]string{
 		"recreated": "another record", "other key": "another record", "size": "another record", "ambiguous": "another record",
