@@ -85,13 +85,12 @@ func TestReplayWithoutALeaderSendsEachRecordOnce(t *testing.T) {
 			require.Eventually(t, func() bool { return ends() > 0 }, waitTimeout, 20*time.Millisecond)
 			if killed {
 				p.kill()
-				d.expireReplays()
 			}
 			restore()
-			if killed {
-				require.Zero(t, d.ask(new(any), "replay", "--resume", d.replays()[0].ID, "--yes"))
-			} else {
-				require.NoError(t, p.Wait())
+			<-p.Done() // It gives up if the broker takes a minute to start.
+			d.expireReplays()
+			if a := d.replays()[0]; a.State != deadletter.ReplayDone {
+				require.Zero(t, d.ask(new(any), "replay", "--resume", a.ID, "--yes"))
 			}
 
 			require.EqualValues(t, n, d.replays()[0].Sent)

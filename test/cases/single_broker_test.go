@@ -17,7 +17,9 @@ func TestF151SingleBrokerWithDefaultTransactionLog(t *testing.T) {
 	const setting = "transaction.state.log.replication.factor"
 	w := newTestEnv(t, testkafka.Start(t, testkafka.WithProperty(setting, "3"), testkafka.WithProperty("transaction.state.log.min.isr", "2")))
 	w.create("orders", "delay", "dlq")
-	w.produce(w.record("dlq", "key", text("original-topic", w.topic("orders"))))
+	letter := w.record("dlq", "", text("original-topic", w.topic("orders")))
+	letter.Key = []byte("key")
+	w.produce(letter)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "scheduler.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(w.config(freeAddress(t), []string{"dead_letters: {enabled: true, data_dir: " + dir + "}"})), 0o600))

@@ -158,8 +158,12 @@ func (d denials) replay(t *testing.T) {
 	d.expect(t, asOperator, replay, 1, "grant Write on transactional-id shop.replay.orders-dlq", "lacks DescribeConfigs")
 	d.grant(asOperator, kadm.OpDescribeConfigs, "orders-delay")
 	d.expect(t, asOperator, replay, 0, "1 of 1 dead letter sent")
+	d.expect(t, asOperator, "check -o json", 1, "replays to it use transactions", "transactional-id shop.replay.*")
+	d.grant(asOperator, kadm.OpRead, "orders")
+	d.grant(asOperator, kadm.OpDescribeConfigs, "orders")
 	out, _ := d.run(t, asOperator, "check -o json")
 	require.NotContains(t, out, "be replayed")
+	require.NotContains(t, out, "replays to it")
 }
 
 func (d denials) pause(t *testing.T, console browser) {

@@ -44,8 +44,10 @@ func newReplayRig(t *testing.T, b testkafka.Broker, partitions int) *replayRig {
 // letter returns a dead letter of the target's record at an offset.
 func (x *replayRig) letter(partition int32, key string, offset int) *kgo.Record {
 	return &kgo.Record{Topic: x.dlq, Partition: partition, Key: []byte(key), Value: []byte(strconv.Itoa(offset)), Headers: []kgo.RecordHeader{
-		{Key: "original-topic", Value: []byte(x.target)}, {Key: "original-partition", Value: []byte("0")},
-		{Key: "original-offset", Value: []byte(strconv.Itoa(offset))}, {Key: "dlq-reason", Value: []byte("NON_RETRYABLE")},
+		{Key: "original-topic", Value: []byte(x.target)},
+		{Key: "original-partition", Value: []byte("0")},
+		{Key: "original-offset", Value: []byte(strconv.Itoa(offset))},
+		{Key: "dlq-reason", Value: []byte("NON_RETRYABLE")},
 	}}
 }
 
