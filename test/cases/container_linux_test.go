@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/testing/testkafka"
@@ -43,10 +42,12 @@ func TestRunLowersBudgetToItsContainerAndStatusSaysSo(t *testing.T) {
 	w.produce(w.later("a", 1))
 	w.arrived("a", 1, waitTimeout)
 
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		out, err := exec.Command(binary(t), "status", "-c", file).CombinedOutput()
-		require.NoError(c, err, "%s", out)
-		require.Contains(c, string(out), "from 293MiB to 209MiB, for a limit of 400MiB")
-		require.Equal(c, 1, strings.Count(string(out), "from 293MiB"))
-	}, waitTimeout, time.Second)
+	program := binary(t)
+	var status []byte
+	require.Eventually(t, func() bool {
+		var err error
+		status, err = exec.Command(program, "status", "-c", file).CombinedOutput()
+		return err == nil && strings.Contains(string(status), "from 293MiB to 209MiB, for a limit of 400MiB")
+	}, waitTimeout, time.Second, "the status lacks the lowered budget")
+	require.Equal(t, 1, strings.Count(string(status), "from 293MiB"))
 }

@@ -12,7 +12,7 @@ cluster = {"bootstrap.servers": brokers}
 producer = DelayProducer(cluster)
 kafka = producer.kafka
 if client == "own":
-    producer.kafka = kafka = Producer(cluster)
+    producer.kafka = kafka = Producer({**cluster, "partitioner": "murmur2_random"})
 placed = []
 
 
