@@ -64,6 +64,8 @@ type response struct {
 	*sarama.FetchResponse
 	buffer      *responseBuffer // the raw records, which were removed before sarama decoded the response; may be nil
 	incremental bool            // the response belongs to a fetch session (KIP-227), so it omits unchanged partitions
+
+	skipTransactions bool // see Options.SkipTransactions
 }
 
 type partitionData struct {
@@ -71,6 +73,8 @@ type partitionData struct {
 	records []byte // raw batches; the last may be partial
 	buffer  *responseBuffer
 	limit   int64 // most decompressed bytes that one batch may have
+
+	skipTransactions bool // see Options.SkipTransactions
 }
 
 func (p *partitionData) withLimit(limit int64) *partitionData {
@@ -101,7 +105,7 @@ func (f *response) partition(topic string, partition int32) *partitionData {
 	if block == nil {
 		return nil
 	}
-	p := &partitionData{FetchResponseBlock: block}
+	p := &partitionData{FetchResponseBlock: block, skipTransactions: f.skipTransactions}
 	if f.buffer != nil {
 		var ok bool
 		if p.records, ok = f.buffer.records[connection.TopicPartition{Topic: topic, Partition: partition}]; ok {
@@ -119,9 +123,9 @@ func (p *partitionData) empty() bool {
 // inTransaction reports whether the partition has an open transaction. p may be nil.
 func (p *partitionData) inTransaction() bool { return p != nil && stableEnd(p) < p.HighWaterMarkOffset }
 
-// stableEnd is the last stable offset, or the high watermark on brokers without transactions.
+// stableEnd is the last stable offset, or the high watermark if the broker has no transactions or the reader skips them.
 func stableEnd(p *partitionData) int64 {
-	if p.LastStableOffset < 0 {
+	if p.LastStableOffset < 0 || p.skipTransactions {
 		return p.HighWaterMarkOffset
 	}
 	return p.LastStableOffset

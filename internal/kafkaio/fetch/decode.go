@@ -43,6 +43,7 @@ func decodePage(topic string, partition int32, from int64, p *partitionData, wan
 func decodeInto(s *decodeBuffer, topic string, partition int32, from int64, p *partitionData, wanted offsetFilter, maxBytes pageLimit) page {
 	d := decoder{page: page{records: s.records, epoch: -1}, topic: topic, partition: partition, from: from, wanted: wanted, headers: &s.headers}
 	defer func() { s.records = d.records }()
+	d.skipTransactions = p.skipTransactions
 	d.aborted = slices.Clone(p.AbortedTransactions)
 	slices.SortFunc(d.aborted, func(a, b *sarama.AbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
@@ -84,6 +85,8 @@ type decoder struct {
 
 	aborted  []*sarama.AbortedTransaction // aborted transactions not yet reached, sorted by first offset
 	aborting map[int64]struct{}           // ids of the producers whose aborted transaction spans the current offset
+
+	skipTransactions bool // see Options.SkipTransactions
 }
 
 // batch decodes one record batch, unless the batch belongs to an aborted transaction.
@@ -107,6 +110,7 @@ func (d *decoder) batch(b *batch) {
 			delete(d.aborting, b.producer)
 		}
 	case b.last < d.from, aborting && b.is(transactional):
+	case d.skipTransactions && b.is(transactional):
 	default:
 		next, err = d.appendRecords(b)
 	}

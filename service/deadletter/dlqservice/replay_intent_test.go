@@ -399,3 +399,40 @@ func TestReplayResumesWithALoginThatMayUseNoTransactions(t *testing.T) {
 
 	x.requireOnce(10)
 }
+
+// A stream processor keeps a transaction open until its next checkpoint, which can be minutes away.
+func TestReplayResumesBehindAnotherProducersOpenTransaction(t *testing.T) {
+	eachRig(t, func(t *testing.T, x *replayRig) {
+		other := testkafka.Client(t, x.broker, kgo.TransactionalID(x.target), kgo.TransactionTimeout(10*time.Minute))
+		require.NoError(t, other.BeginTransaction())
+		require.NoError(t, other.ProduceSync(t.Context(), &kgo.Record{Topic: x.target, Value: []byte("10")}).FirstErr())
+
+		done := x.resume(x.killed(deadletter.Request{}))
+
+		require.EqualValues(t, 10, done.Sent)
+		x.requireOnce(11)
+	})
+}
+
+func TestSearchDoesNotTakeAnAbortedRecordAsSent(t *testing.T) {
+	eachRig(t, func(t *testing.T, x *replayRig) {
+		var last delay.Outgoing
+		send := func(records []delay.Outgoing, _ deadletter.Checkpoint) { last = records[len(records)-1] }
+		killed, err := x.process(&fate{killIn: 2, send: send}).Replay(t.Context(), deadletter.Request{}, nil)
+		require.ErrorIs(t, err, deadletter.ErrReplaced)
+		aborted := &kgo.Record{Topic: x.target, Value: last.Value}
+		for _, h := range last.Headers {
+			aborted.Headers = append(aborted.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+		}
+		other := testkafka.Client(t, x.broker, kgo.TransactionalID(x.target))
+		require.NoError(t, other.BeginTransaction())
+		require.NoError(t, other.ProduceSync(t.Context(), aborted).FirstErr())
+		require.NoError(t, other.EndTransaction(t.Context(), kgo.TryAbort))
+
+		x.resume(killed.ID)
+
+		for i, r := range committed(t, x.broker, x.target, 10) {
+			require.Equal(t, strconv.Itoa(i), string(r.Value))
+		}
+	})
+}

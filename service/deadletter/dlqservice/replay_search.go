@@ -13,12 +13,13 @@ import (
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/kafkaio/fetch"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/logread"
 	"delay-scheduler/service/deadletter"
 )
 
-// searchStall is how long a search waits for the next records of a partition. They may be behind an open transaction.
+// searchStall is how long a search waits for the next records of a partition.
 const searchStall = 10 * time.Second
 
 // search reads the targets of one intent. It keeps only the positions of the intent's records.
@@ -38,7 +39,12 @@ func (o *replayProducer) Find(ctx context.Context, m deadletter.Checkpoint) (map
 	if err != nil {
 		return nil, replayError(err)
 	}
-	s := search{clients: o.clients, intent: in, topic: o.checkpoints.topic, partition: m.Partition, found: map[int64]delay.Position{}}
+	fetcher, err := fetch.New(o.searchOptions, o.log, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer fetcher.Close()
+	s := search{clients: clients{o.admin, fetcher}, intent: in, topic: o.checkpoints.topic, partition: m.Partition, found: map[int64]delay.Position{}}
 	// First hear from each leader, because one that was stalled may still have a request of the last owner to handle.
 	err = s.eachTarget(ctx, func(context.Context, string, kafkaadmin.Ends) error { return nil })
 	if err == nil {
