@@ -447,3 +447,14 @@ async def main():
 asyncio.run(main())
 {ALL_TIMERS}
 """)
+
+
+@pytest.mark.parametrize("double", ["Mock()", "MagicMock()", "create_autospec(Producer, instance=True)"])
+def test_assigned_mock_is_returned_as_it_is(double: str) -> None:
+    run(f"""
+from unittest.mock import MagicMock, Mock, create_autospec
+producer.kafka = double = {double}
+producer.kafka.flush(5)
+producer.kafka.flush.assert_called_once_with(5)
+assert producer.kafka is double
+""")
