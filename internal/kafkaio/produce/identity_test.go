@@ -139,6 +139,7 @@ func TestMetadataWithFewerPartitionsThanBeforeIsIgnored(t *testing.T) {
 func TestBatchAbandonedAfterLongOutageIsFenced(t *testing.T) {
 	l, c, _ := stillLoop(t, "t")
 	l.synchronous = true
+	l.reportsDoubt = true
 	give(l, "t", 0, testTime)
 	l.brokers.handleResponse(<-c.requests, refusedWith(sarama.ErrRequestTimedOut), testTime)
 	now := testTime.Add(2 * topicIdle)
