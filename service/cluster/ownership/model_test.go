@@ -2,6 +2,7 @@ package ownership
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -84,9 +85,7 @@ func (w *world) interleave() {
 func (w *world) join(t *team) {
 	pairs, _ := t.member.announcement()
 	t.announced = setup.Announcement(settings(t.id))
-	for key, value := range pairs {
-		t.announced[key] = value
-	}
+	maps.Copy(t.announced, pairs)
 	t.member.topics.published(t.id)
 }
 
