@@ -85,6 +85,12 @@ func (calm) Open(string) (deadletter.Producer, error) { return calm{}, nil }
 func (calm) Own(context.Context) ([]deadletter.Checkpoint, error)                { return nil, nil }
 func (calm) Send(context.Context, []delay.Outgoing, deadletter.Checkpoint) error { return nil }
 func (calm) Close(context.Context) error                                         { return nil }
+func (calm) Fence(context.Context) error                                         { return nil }
+func (calm) EndIntent(context.Context, deadletter.Checkpoint) error              { return nil }
+
+func (calm) Find(context.Context, deadletter.Checkpoint) (map[int64]delay.Position, error) {
+	return map[int64]delay.Position{}, nil
+}
 
 // random matches a replay's id, whose suffix is random.
 var random = regexp.MustCompile(`20260308-1200-[a-z0-9]{5}`)
