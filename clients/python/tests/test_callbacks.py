@@ -31,6 +31,9 @@ def send(value, on_delivery=None, topic="orders"):
 
 def ignore(*_):
     pass
+
+def own_client(config):
+    return Producer({**config, "partitioner": "murmur2_random"})
 """
 
 
@@ -298,7 +301,9 @@ producer.flush()
 """)
 
 
-@pytest.mark.parametrize("client", ["pass", "producer.kafka = Producer({**MOCK, 'queue.buffering.max.messages': 20})"])
+@pytest.mark.parametrize(
+    "client", ["pass", "producer.kafka = own_client({**MOCK, 'queue.buffering.max.messages': 20})"]
+)
 @pytest.mark.parametrize("flush", ["assert kafka.flush() == 0", "assert kafka.flush(60) == 0", "with kafka: pass"])
 def test_applications_flush_includes_the_sends_of_callbacks(client: str, flush: str) -> None:
     program = f"""{SET_TIMER}
@@ -365,7 +370,7 @@ logger = logging.Logger("kafka")
 logger.log = report
 config = {{**MOCK, {setting}}}
 if {own}:
-    producer.kafka = kafka = Producer(config)
+    producer.kafka = kafka = own_client(config)
 else:
     producer = DelayProducer(config)
     kafka = producer.kafka
@@ -381,7 +386,7 @@ producer.close()
 
 def test_callback_sends_while_the_application_polls_its_own_client() -> None:
     run(f"""{SET_TIMER}
-producer.kafka = kafka = Producer(MOCK)
+producer.kafka = kafka = own_client(MOCK)
 {PRODUCE["on_delivery"]}
 kafka.flush()
 {ALL_TIMERS}
