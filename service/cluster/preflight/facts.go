@@ -70,6 +70,7 @@ type Settings struct {
 	MaxInFlight    int64    // memory.max_in_flight, bytes
 	MemoryNeed     int64    // the most memory that the process uses with these settings, in bytes
 	ScheduleMemory int64    // the part of MemoryNeed that is for schedules at their limits
+	DLQMemory      int64    // the part that is for the DLQ service
 	MetadataLimit  int      // commit.metadata_limit; 0: unknown
 	// Listen is the setting http.listen. Unprotected describes the data that other machines can read there without a token.
 	Listen, Unprotected string

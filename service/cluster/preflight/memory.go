@@ -9,8 +9,9 @@ import (
 func (j *judge) memory() {
 	m := j.Machine
 	s := j.Settings
-	fitted := s.sizes(s.MemoryNeed - s.ScheduleMemory).Within(m.MemoryLimit)
-	need := fitted.Need + s.ScheduleMemory
+	uncounted := setup.Uncounted(s.ScheduleMemory, s.DLQMemory, m.MemoryLimit)
+	fitted := s.sizes(s.MemoryNeed - uncounted).Within(m.MemoryLimit)
+	need := fitted.Need + uncounted
 	parts := "1.2 x memory.budget + memory.max_in_flight + fixed overhead"
 	if s.ScheduleMemory > 0 {
 		parts += " + " + size(s.ScheduleMemory) + " for schedules at their limits"

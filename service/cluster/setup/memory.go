@@ -81,11 +81,21 @@ func LimitMemory(need int64, log *zap.Logger) {
 // MemoryNeed returns the peak memory of a scheduler process. See ScheduleMemory for schedulePartitions.
 func MemoryNeed(c *config.Config, schedulePartitions int) int64 {
 	budget := int64(c.Memory.Budget)
-	need := budget + budget/5 + int64(c.Memory.MaxInFlight) + fixedMemory
-	if c.DeadLetters.Enabled {
-		need += dlqMemory
+	return budget + budget/5 + int64(c.Memory.MaxInFlight) + fixedMemory + DLQMemory(c) + ScheduleMemory(c, schedulePartitions)
+}
+
+// DLQMemory returns the part of MemoryNeed that is for the DLQ service.
+func DLQMemory(c *config.Config) int64 {
+	if !c.DeadLetters.Enabled {
+		return 0
 	}
-	return need + ScheduleMemory(c, schedulePartitions)
+	return dlqMemory
+}
+
+// Uncounted returns the part of MemoryNeed for which the budget is not lowered. Schedules and the DLQ service seldom use their
+// share, and a tiny budget would stop reading. So the first does not count, and the second only up to a quarter of the container.
+func Uncounted(schedules, dlq, containerLimit int64) int64 {
+	return schedules + max(dlq-containerLimit/4, 0)
 }
 
 // ScheduleMemory returns the part of MemoryNeed that is for schedules. Their limits apply to each partition, so it counts that
@@ -142,10 +152,9 @@ func (s Sizes) Within(containerLimit int64) Sizes {
 	return Sizes{Budget: budget, MaxInFlight: inFlight, Need: rest + budget + budget/5 + inFlight}
 }
 
-// FitContainer returns c with the memory settings that a container limit allows. It leaves out the memory for schedules, as
-// MemoryWithin does.
+// FitContainer returns c with the memory settings that a container limit allows.
 func FitContainer(c *config.Config, containerLimit int64) *config.Config {
-	need := MemoryNeed(c, 0) - ScheduleMemory(c, 0)
+	need := MemoryNeed(c, 0) - Uncounted(ScheduleMemory(c, 0), DLQMemory(c), containerLimit)
 	sizes := Sizes{Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), Need: need}.Within(containerLimit)
 	if sizes.Need == need {
 		return c

@@ -52,6 +52,7 @@ func TestBudgetIsLoweredToFitTheContainer(t *testing.T) {
 		"too small":                     {limit: 400, budget: 209, inFlight: 32},
 		"too small, with schedules":     {limit: 400, budget: 209, inFlight: 32, schedules: true},
 		"too small, with DLQ service":   {limit: 400, budget: 129, inFlight: 32, dlq: true},
+		"small, with DLQ service":       {limit: 224, budget: 30, inFlight: 30, dlq: true},
 		"too small for max_in_flight":   {limit: 128, budget: 16, inFlight: 16},
 		"too small for the least valid": {limit: 64, budget: 8, inFlight: 8},
 	} {
