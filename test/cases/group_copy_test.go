@@ -215,8 +215,8 @@ func TestGroupThatOnlyDeadLetteredByNarrowerRulesCausesNoHold(t *testing.T) {
 	inBothModes(t, func(t *testing.T, l *verifier) {
 		l.createWith("delay", 1, nil)
 		l.targets("b", "timers")
-		delayedBy := func(delay string) string {
-			return fmt.Sprintf("sources: [{topics: [%s], delay: %s}]", l.topic("delay"), delay)
+		delayedBy := func(delay string) string { // Only with patterns do both groups read the topic.
+			return fmt.Sprintf(`sources: [{topics: ["%s*"], delay: %s}]`, l.topic("delay"), delay)
 		}
 		l.cli("targets", "pause", l.topic("timers"))
 		l.cliWith([]string{l.groupNamed("-b")}, "targets", "pause", l.topic("timers"))

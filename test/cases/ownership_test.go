@@ -146,14 +146,16 @@ func TestSecondTeamLeavesNamedTopicsToTheFirst(t *testing.T) {
 	require.NotRegexp(t, "delivered twice|will hold", checked)
 	require.NotRegexp(t, "delivered twice|"+leftAlone, billing.says("check"))
 
-	// The first team's settings differ, so its restart hands nothing over.
+	// The first team's restart hands the topics over, although its file differs. So does the second team's.
 	first.stop()
-	w.timers(20, soon)
-	w.exactly("orders", 20, waitTimeout, 3*time.Second)
+	w.requireTimersOnce(40)
 	first = billing.member()
+	first.awaitDegraded("other_group", true)
+	second.stop()
 	w.requireTimersOnce(60)
-	require.False(t, first.degraded("other_group"))
-	second.ready()
+	first.awaitDegraded("other_group", false)
+	shipping.member().awaitDegraded("other_group", true)
+	require.False(t, first.degraded("held"))
 
 	out, err := billing.do("schedules", "set", "tick", "--target", w.topic("orders"), "--every", "1s", "--yes")
 	require.NoError(t, err, out)
@@ -186,7 +188,7 @@ func TestTeamsThatStartTogetherSendOnce(t *testing.T) {
 	w.requireTimersOnce(40)
 }
 
-func TestCleanStopHandsTopicsToGroupWithSameSettings(t *testing.T) {
+func TestCleanStopHandsTopicsOver(t *testing.T) {
 	t.Parallel()
 	for _, delivery := range []string{"at-least-once", "exactly-once"} {
 		t.Run(delivery, func(t *testing.T) {
@@ -274,10 +276,21 @@ func TestFirstTeamWaitsIfSecondStartedDuringItsRestart(t *testing.T) {
 	first := billing.member()
 	w.requireTimersOnce(20)
 	first.stop()
-	shipping.member().awaitDegraded("held", true)
+	w.timers(20, soon)
+	second := shipping.member()
+	w.exactly("orders", 40, waitTimeout, 2*time.Second)
+	require.False(t, second.degraded("held"))
 	first = billing.member()
-	w.requireTimersOnce(40)
+	w.requireTimersOnce(60)
 	first.awaitDegraded("other_group", true)
+
+	// Both restart, and the group that waited returns first.
+	first.stop()
+	second.stop()
+	w.timers(20, soon)
+	first = billing.member()
+	w.exactly("orders", 80, waitTimeout, 2*time.Second)
+	require.False(t, first.degraded("held"))
 }
 
 // retries writes n failures as Spring does. They name no group, so they return to orders.

@@ -89,7 +89,10 @@ func TestF114StagingLeavesProductionsTopicAlone(t *testing.T) {
 
 		second[0].stop()
 		again.stop()
-		w.start(append(staging.settings(), "sources:\n  - topics: ["+shared+"]")...).awaitDegraded("held", true)
+		produce(partitions, func(i int) int { return i })
+		named := w.start(append(staging.settings(), "sources:\n  - topics: ["+shared+"]")...)
+		w.exactly("a", 1+n+2*partitions, waitTimeout, 2*time.Second)
+		require.False(t, named.degraded("held"))
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -21,15 +20,15 @@ import (
 	"delay-scheduler/service/cluster/setup"
 )
 
-// A handover takes a topic at once from a group that has stopped cleanly, and continues from its commits. That group may only be
-// restarting, so nothing must depend on which of the two sends: they need the same settings, and it must have no pauses.
+// A handover takes a topic at once from a group that has stopped cleanly, and continues from its commits instead of holding records.
 
-// handoverLasts is how long after a handover a newly assigned partition is offered the other group's commit.
-const handoverLasts = time.Minute
+// safeguards are the settings that a waiting group must share, because the other group may only be restarting.
+var safeguards = []string{"delivery", "targets.limits", "targets.state_topic", "progress.topic"}
 
 // predecessors reads the topics of other scheduler groups.
 type predecessors interface {
-	// stoppedCleanly is false as well if the group may have paused a target, or the ACLs hide its topics.
+	// stoppedCleanly reports whether a group without members has just stopped cleanly. It is false as well if the group may have
+	// paused a target, or the ACLs hide its topics.
 	stoppedCleanly(ctx context.Context, group string) (bool, error)
 	// adopt returns a group's commit metadata as our group can use it, or "".
 	adopt(ctx context.Context, p evidence.Partition, id offset.TopicID, c evidence.OtherCommit) (string, error)
@@ -46,7 +45,7 @@ func withGroup(c *config.Config, id string) *config.Config {
 	return &other
 }
 
-// compareRules sets left.sameRules, unless the other group has no member that shows its settings.
+// compareRules sets left.mayHandOver, unless the other group has no member that shows its settings.
 func (s *search) compareRules(ctx context.Context, left *leftTopic) error {
 	id := s.mainGroup(left.Group)
 	group, err := s.describe(ctx, id)
@@ -55,22 +54,16 @@ func (s *search) compareRules(ctx context.Context, left *leftTopic) error {
 		return err
 	}
 	ours := setup.AnnouncedRules(setup.Announcement(withGroup(s.config, id)))
-	left.sameRules = true
-	for _, m := range group.Members {
-		waitsInTurn := m.Subscription.Announced[claimsKey] != "" // An older release would send again when it returns.
-		left.sameRules = left.sameRules && waitsInTurn
-		for setting, hash := range setup.AnnouncedRules(m.Subscription.Announced) {
-			if own, known := ours[setting]; known && own != hash {
-				left.sameRules = false
-			}
-		}
-	}
+	left.mayHandOver = !slices.ContainsFunc(group.Members, func(m kafkaadmin.GroupMember) bool {
+		theirs := setup.AnnouncedRules(m.Subscription.Announced)
+		differs := slices.ContainsFunc(safeguards, func(setting string) bool { return theirs[setting] != ours[setting] })
+		return differs || m.Subscription.Announced[claimsKey] == "" // An older release would send again when it returns.
+	})
 	return nil
 }
 
 // handsOver reports whether the scheduler group to which a topic is left has just handed it over.
-func (s *search) handsOver(ctx context.Context, topic string, theirs stance, state *topicState) (bool, error) {
-	left := &state.left
+func (s *search) handsOver(ctx context.Context, topic string, theirs stance, left *leftTopic) (bool, error) {
 	if !s.named(topic) {
 		return false, nil
 	}
@@ -79,22 +72,18 @@ func (s *search) handsOver(ctx context.Context, topic string, theirs stance, sta
 	}
 	id := s.mainGroup(left.Group)
 	stopped := theirs == absent && len(s.answers.groups[id].Members) == 0
-	if !stopped || !left.sameRules {
+	if !stopped || !left.mayHandOver {
 		return false, nil
 	}
 	clean, err := s.predecessors.stoppedCleanly(ctx, id)
-	left.sameRules = clean // A stop writes its checkpoints before it leaves the group, so the answer is final.
-	if clean {
-		state.predecessor = left.Group
-		state.handedOverAt = time.Now()
-	}
+	left.mayHandOver = clean // A stop writes its checkpoints before it leaves the group, so the answer is final.
 	return clean, err
 }
 
-// findHandovers gives the wanted partitions of a topic the commits of the group that has handed it over.
-func (s *search) findHandovers(ctx context.Context, topic string, state topicState) error {
+// findHandovers gives the wanted partitions of a named topic the commits of a group that has just stopped cleanly.
+func (s *search) findHandovers(ctx context.Context, topic string) error {
 	ofSchedules := s.group != s.config.Group.ID // The runner continues from another group's commit by itself.
-	if ofSchedules || time.Since(state.handedOverAt) > handoverLasts {
+	if ofSchedules || s.member == nil || !s.named(topic) {
 		return nil
 	}
 	id := s.states[topic].ID
@@ -102,22 +91,51 @@ func (s *search) findHandovers(ctx context.Context, topic string, state topicSta
 		if p.Topic != topic {
 			continue
 		}
-		for _, c := range commitsIn(s.others, p) {
-			if c.Group != state.predecessor || !c.Stopped {
-				continue
-			}
-			metadata, err := s.predecessors.adopt(ctx, p, id, c)
-			if err != nil {
-				return fmt.Errorf("continue %s/%d from group %q: %w", topic, p.ID, c.Group, err)
-			}
-			if checkpoint, ok := evidence.CheckpointOf(topic, p.ID, id, c.Offset, metadata); ok {
-				checkpoint.Epoch = c.Epoch
-				checkpoint.Drained = true
-				s.handovers[partitionID{topic, p.ID}] = &checkpoint
-			}
+		c, err := s.predecessor(ctx, p)
+		if err != nil {
+			return err
+		}
+		if c == nil {
+			continue
+		}
+		metadata, err := s.predecessors.adopt(ctx, p, id, *c)
+		if err != nil {
+			return fmt.Errorf("continue %s/%d from group %q: %w", topic, p.ID, c.Group, err)
+		}
+		if checkpoint, ok := evidence.CheckpointOf(topic, p.ID, id, c.Offset, metadata); ok {
+			checkpoint.Epoch = c.Epoch
+			checkpoint.Drained = true
+			s.handovers[partitionID{topic, p.ID}] = &checkpoint
 		}
 	}
 	return nil
+}
+
+// predecessor returns the commit from which a partition can continue, or nil.
+func (s *search) predecessor(ctx context.Context, p evidence.Partition) (*evidence.OtherCommit, error) {
+	facts := evidence.Facts{TopicID: s.states[p.Topic].ID, Committed: -1}
+	facts.Others = commitsIn(s.others, p)
+	if len(facts.Others) == 0 {
+		return nil, nil //nolint:nilnil // There is none.
+	}
+	own, err := s.ownCommits(ctx, p.Topic)
+	if c, ok := own[p.ID]; ok {
+		facts.Committed = c.Offset
+		facts.Metadata = c.Metadata
+	}
+	c := facts.Predecessor()
+	if c == nil || err != nil {
+		return nil, err
+	}
+	clean, known := s.answers.stoppedCleanly[c.Group]
+	if !known {
+		clean, err = s.predecessors.stoppedCleanly(ctx, c.Group)
+		s.answers.stoppedCleanly[c.Group] = clean
+	}
+	if !clean {
+		return nil, err
+	}
+	return c, nil
 }
 
 // stoppedGroups implements predecessors.
@@ -128,6 +146,7 @@ type stoppedGroups struct {
 
 func (g stoppedGroups) stoppedCleanly(ctx context.Context, group string) (bool, error) {
 	other := withGroup(g.config, group)
+	other.Targets.StateTopic = "" // Ours may have a name of its own.
 	states, err := g.admin.DescribeTopics(ctx, append(names(setup.SourceTopics(other)), other.StateTopic())...)
 	if err != nil {
 		return false, err
@@ -152,7 +171,7 @@ func (g stoppedGroups) stoppedCleanly(ctx context.Context, group string) (bool, 
 		if t.Checkpoint != nil && !t.Checkpoint.Drained {
 			return false, nil
 		}
-		clean = clean || t.Checkpoint != nil
+		clean = clean || t.Checkpoint != nil && t.CheckpointAge < takeAfter // Later, a third group may have come and gone.
 	}
 	return clean, nil
 }

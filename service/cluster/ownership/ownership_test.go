@@ -242,24 +242,26 @@ func TestTopicIsTakenAtOnce(t *testing.T) {
 }
 
 func TestWhichStopHandsTheTopicOver(t *testing.T) {
-	announce := func(claims string, allow ...string) map[string]string {
+	announce := func(claims, delivery string, allow ...string) map[string]string {
 		c := settings("production")
+		c.Delivery = delivery
 		c.Targets.Allow = allow
 		pairs := setup.Announcement(c)
 		pairs[claimsKey] = claims
 		return pairs
 	}
-	same := announce(hashOf(topic))
+	same := announce(hashOf(topic), "")
 	for name, tt := range map[string]struct {
 		theirs       map[string]string
 		named, clean bool
 		left         bool
 	}{
-		"clean":          {same, true, true, false},
-		"crash":          {same, true, false, true},
-		"other settings": {announce(hashOf(topic), "invoices"), true, true, true},
-		"older release":  {announce(""), true, true, true},
-		"pattern":        {same, false, true, true},
+		"clean":         {same, true, true, false},
+		"crash":         {same, true, false, true},
+		"other targets": {announce(hashOf(topic), "", "invoices"), true, true, false},
+		"exactly-once":  {announce(hashOf(topic), "exactly-once"), true, true, true},
+		"older release": {announce("", ""), true, true, true},
+		"pattern":       {same, false, true, true},
 	} {
 		c := newCluster()
 		c.named = tt.named

@@ -38,14 +38,15 @@ type partitionID struct {
 
 // answers has what the brokers have said in the current attempt.
 type answers struct {
-	groups      map[string]kafkaadmin.GroupState
-	own         map[string]map[int32]connection.Committed // our real commits, by topic
-	isNew       map[string]bool
-	subscribers []string
+	groups         map[string]kafkaadmin.GroupState
+	own            map[string]map[int32]connection.Committed // our real commits, by topic
+	isNew          map[string]bool
+	stoppedCleanly map[string]bool // by group
+	subscribers    []string
 }
 
 func newAnswers() answers {
-	return answers{groups: map[string]kafkaadmin.GroupState{}, isNew: map[string]bool{}}
+	return answers{groups: map[string]kafkaadmin.GroupState{}, isNew: map[string]bool{}, stoppedCleanly: map[string]bool{}}
 }
 
 func (f *finder) begin(partitions []evidence.Partition) evidence.Search {
@@ -163,7 +164,7 @@ func (s *search) reviewTopic(ctx context.Context, topic string, state *topicStat
 	if left.Kind == evidence.ToReader {
 		released, err = s.operatorTakes(ctx, topic)
 	} else {
-		released, err = s.handsOver(ctx, topic, stance, state)
+		released, err = s.handsOver(ctx, topic, stance, left)
 	}
 	if err != nil {
 		return err
@@ -211,7 +212,7 @@ func (s *search) decide(ctx context.Context, topic string, withdrawn, complete b
 		return nil
 	}
 	s.left[topic] = evidence.Left{}
-	return cmp.Or(s.findFinished(ctx, topic, state), s.findHandovers(ctx, topic, state))
+	return cmp.Or(s.findFinished(ctx, topic, state), s.findHandovers(ctx, topic))
 }
 
 func (s *search) leave(ctx context.Context, topic string, to evidence.Left, state *topicState) (err error) {

@@ -25,20 +25,17 @@ type topicState struct {
 	undecidedSince time.Time
 	left           leftTopic // zero unless the topic is left alone
 	reader         string    // the consumer group to which the topic was left last
-
-	predecessor  string // the group that has handed the topic over
-	handedOverAt time.Time
 }
 
 // leftTopic is a topic that is left to another group.
 type leftTopic struct {
 	evidence.Left
 
-	id        offset.TopicID
-	own       map[int32]connection.Committed // our group's commits; they change if another member takes the topic
-	sameRules bool                           // the other group has our settings, and has not been found to have crashed
-	absentAt  time.Time                      // when the group was last found without members; zero if it has had some since
-	absentFor time.Duration
+	id          offset.TopicID
+	own         map[int32]connection.Committed // our group's commits; they change if another member takes the topic
+	mayHandOver bool                           // the other group has our safeguards, and has not been found to have crashed
+	absentAt    time.Time                      // when the group was last found without members; zero if it has had some since
+	absentFor   time.Duration
 }
 
 // observe notes whether the group has members for the topic.
