@@ -12,8 +12,6 @@ from ._connection import POLL, Connection
 
 T = TypeVar("T")
 
-_NEVER_BLOCKING = ("produce", "produce_batch")
-
 
 class SharedClient:
     """Passes calls on to a client, and tells its connection when they may run callbacks. See _postponed for why.
@@ -27,9 +25,16 @@ class SharedClient:
     def __init__(self, connection: Connection) -> None:
         vars(self).update(_kafka=connection.kafka, _connection=connection)
 
+    @property
+    def produce(self) -> Callable[..., None]:
+        """It never blocks, so it is called directly."""
+        return self._kafka.produce
+
     def poll(self, timeout: float = -1) -> int:
         if self._connection.postponed.required:
             return self._call(self._kafka.poll, next(_steps(timeout))) if timeout else 0
+        if not timeout:  # It follows each produce in many programs.
+            return self._serve(self._kafka.poll, 0)
         for step in _steps(timeout):
             if served := self._serve(self._kafka.poll, step):
                 return served
@@ -57,7 +62,7 @@ class SharedClient:
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._kafka, name)
-        return partial(self._call, value) if callable(value) and name not in _NEVER_BLOCKING else value
+        return partial(self._call, value) if callable(value) and name != "produce_batch" else value
 
     def __setattr__(self, name: str, value: object) -> None:
         setattr(self._kafka, name, value)
