@@ -105,6 +105,8 @@ func (s *site) prepare(line string) {
 		s.await("scheduler pending stats", "0 pending")
 		s.stop()
 		s.must("sed -i 's/id: delay-scheduler/id: renamed/' scheduler.yaml")
+	case has("offsets take"):
+		s.archiveRetries()
 	case has("topics export"): // It cannot list the topics of a pattern.
 		s.must("sed -i 's/[*]-/orders-/' scheduler.yaml")
 	case has("check -c b.yaml"):
@@ -119,7 +121,7 @@ var (
 	// server matches the commands that run until they are stopped.
 	server = regexp.MustCompile(`scheduler (run|dlq run|dev)( -|$)`)
 	// idle matches the output of a command that found nothing to show or to change.
-	idle = regexp.MustCompile(`(?m)(?i:nothing to \w+)|holds nothing|no record was seen|^nothing was|^no (pending record|schedules|target is)|^No (dead|open|replays)|` +
+	idle = regexp.MustCompile(`(?m)(?i:nothing to \w+)|Nothing was changed|holds nothing|no record was seen|^nothing was|^no (pending record|schedules|target is)|^No (dead|open|replays)|` +
 		`\A0 pending|\b0 (changes|dead letters)|\A\w+(,\w+)+\s*\z`)
 )
 

@@ -68,7 +68,7 @@ func requireRetryAndReplay(t *testing.T, b *testkafka.Cluster, group string) {
 	for _, end := range ends[topic] {
 		offsets += end.Offset
 	}
-	require.EqualValues(t, 3, offsets, "two records, and the marker of the replay's transaction")
+	require.EqualValues(t, 2, offsets, "the two records, and no transaction's marker")
 }
 
 // followReadme gives the DLQ service a free port, and stops it at the end.

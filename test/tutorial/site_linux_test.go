@@ -122,6 +122,21 @@ func (s *site) writeInvalidSchedule() {
 	})
 }
 
+// archiveRetries replaces the retry topic by one that only an archiver has read, and lists it by name.
+func (s *site) archiveRetries() {
+	s.t.Helper()
+	s.stop()
+	s.must("sed -i 's/[*]-retry/orders-retry/' scheduler.yaml")
+	admin := testkafka.Admin(s.t, s.broker)
+	_, err := admin.DeleteTopic(s.t.Context(), "orders-retry")
+	require.NoError(s.t, err)
+	s.broker.CreateTopic("orders-retry", 1, nil)
+	testkafka.Produce(s.t, s.broker, &kgo.Record{Topic: "orders-retry"})
+	var read kadm.Offsets
+	read.Add(kadm.Offset{Topic: "orders-retry", At: 1, LeaderEpoch: -1})
+	require.NoError(s.t, admin.CommitAllOffsets(s.t.Context(), "archiver", read))
+}
+
 // failOver stops the scheduler, and moves to a cluster with an overdue record and the commit that a mirror would copy.
 // The group holds that record.
 func (s *site) failOver(file string) {
