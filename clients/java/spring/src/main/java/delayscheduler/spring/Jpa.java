@@ -16,10 +16,7 @@ final class Jpa {
 
     /** Sends the writes now, or from within Hibernate's commit: only that checks and increments the versions of optimistic locks. */
     static void sendAfterFlush(Object resource, WritesAtCommit writes) {
-        if (PRESENT && HIBERNATE && resource instanceof EntityManagerHolder holder
-                && holder.getEntityManager().getTransaction() instanceof Transaction transaction) {
-            transaction.registerSynchronization(new InHibernate(writes));
-        } else {
+        if (!(PRESENT && HIBERNATE && InHibernate.register(resource, writes))) {
             flush(resource, writes);
             writes.send();
         }
@@ -45,7 +42,17 @@ final class Jpa {
         return ClassUtils.isPresent(type, Jpa.class.getClassLoader());
     }
 
+    /** Only this class may use Hibernate's and JTA's types. The verifier would load them with Jpa, even if they are never reached. */
     private record InHibernate(WritesAtCommit writes) implements Synchronization {
+        static boolean register(Object resource, WritesAtCommit writes) {
+            if (resource instanceof EntityManagerHolder holder
+                    && holder.getEntityManager().getTransaction() instanceof Transaction transaction) {
+                transaction.registerSynchronization(new InHibernate(writes));
+                return true;
+            }
+            return false;
+        }
+
         @Override
         public void beforeCompletion() {
             writes.send();
