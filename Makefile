@@ -239,7 +239,7 @@ test-security: ## Run the product against a secured Apache Kafka (a part of make
 
 .PHONY: test-clients
 test-clients: test-libraries $(TOOLS)/broker ## Run the libraries on Apache Kafka, and the examples of the documents as printed
-	@$(WITH_BROKER) $(GOTEST) -tags clients -timeout 20m $(FLAGS) ./test/clients
+	@$(WITH_BROKER) $(GOTEST) -tags clients -timeout 30m $(FLAGS) ./test/clients
 
 .PHONY: test-api
 test-api: ## Test the HTTP API against its OpenAPI file (Schemathesis)

@@ -72,7 +72,8 @@ func runGuidesConsumer(t *testing.T, p goProject, c *testkafka.Cluster, brokers 
 	billing := testproc.Run(t, cmd)
 	require.Len(t, testkafka.ReadAll(t, c, "payments-dlq", 1, patience), 1)
 	require.NoError(t, billing.Stop(os.Interrupt, patience))
-	require.Regexp(t, "WARN .*no account", billing.Output())
+	require.Regexp(t, "WARN the handler failed.*class=", billing.Output())
+	require.NotContains(t, billing.Output(), "no account", "an error's text is logged only at debug level")
 }
 
 // runGuidesScheduleAndSnooze runs the Go guide's fragments on schedules and building a record, and the retry guide's snooze.
