@@ -56,7 +56,15 @@ func run(m *testing.M) int {
 func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	broker, end, err := start(ctx, dir, nil, `^ *broker +(\S+)`, "dev", "--data", filepath.Join(dir, "data"), "--topic", "orders-billing-redelivery", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0")
+	// dev gets a source of its own, because a second group would leave its topics alone.
+	dev := []string{"dev", "--data", filepath.Join(dir, "data"), "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "-c", filepath.Join(dir, "dev.yaml")}
+	if err := os.WriteFile(dev[len(dev)-1], []byte("sources: [{topics: [other-delay]}]\n"), 0o600); err != nil {
+		return nil, err
+	}
+	for _, topic := range []string{"orders", "orders-delay", "orders-retry", "orders-dlq", "orders-schedule", "orders-billing-redelivery"} {
+		dev = append(dev, "--topic", topic)
+	}
+	broker, end, err := start(ctx, dir, nil, `^ *broker +(\S+)`, dev...)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +80,6 @@ func scrape(dir string) (families map[string]*dto.MetricFamily, err error) {
 		return nil, err
 	}
 	// Pauses, rate limits, transactions, carry, schedules and the payload cache have metrics only while they are in use.
-	// The topics are named, because those that only a pattern matches are left to the group of dev.
 	const settings = `
 targets: {limits: [{topics: [orders], rate: 100}]}
 delivery: exactly-once

@@ -3,7 +3,7 @@ fullnameOverride: "no"
 config:
   group: {id: "007"}
   dead_letters:
-    mask: ["*card*", "{{ .Release.Name }}", "a: b # c"]
+    mask: ["*card*", "{{ .Release.Name }}", "a: b # c", "{{_.Release.Name_}}", "a:_b_#_c"]
     alerts: {rate: 1000000}
 token: {existingSecret: "true"}
 secrets: {"1": "123"}
