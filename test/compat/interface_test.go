@@ -133,8 +133,13 @@ func TestAPIKeepsCommandsAndFlags(t *testing.T) {
 // Users keep the file that a release printed, so every release is compared.
 func TestAPIKeepsConfigKeys(t *testing.T) { eachRelease(t, since("0.1.0"), compareKeys) }
 
+// exampleSources matches the sources that the default configuration has as a comment.
+var exampleSources = regexp.MustCompile(`\nsources:(\n  #.*)+`)
+
 func compareKeys(t *testing.T, release version) {
-	defaults := release.run(t, "config", "default")
+	defaults := exampleSources.ReplaceAllStringFunc(release.run(t, "config", "default"), func(example string) string {
+		return strings.ReplaceAll(example, "\n  # ", "\n  ")
+	})
 	keys := fields("", decodeYAML(t, defaults))
 	documented := func(v version) []string { return documentedKeys(v.configurationPage(t)) }
 	// The default configuration has no rate limit, so add its keys here. The metrics test sets such a limit.
