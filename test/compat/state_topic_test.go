@@ -114,7 +114,9 @@ func TestKeptResumeSurvivesUpgradeAndRollback(t *testing.T) {
 		d.name += "-new"
 		stateTopic := d.createStateTopic()
 		s = d.start(from, "run") // Before the pauses, because a group's first start waits for a decision on them.
-		await(t, "the hold of what the previous group has read", true, func() bool { return s.subjects("held") != nil })
+		await(t, "a hold of what the previous group has read, or its commit", true, func() bool {
+			return s.subjects("held") != nil || testkafka.Committed(t, d.broker, d.name, previous.name+"-delay")[0].Offset == 1
+		})
 		s.stop()
 		for _, target := range []string{resumed, undecided} {
 			previous.broker.CreateTopic(target, 1, nil)
