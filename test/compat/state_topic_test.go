@@ -115,7 +115,7 @@ func TestKeptResumeSurvivesUpgradeAndRollback(t *testing.T) {
 		stateTopic := d.createStateTopic()
 		s = d.start(from, "run") // Before the pauses, because a group's first start waits for a decision on them.
 		await(t, "a hold of what the previous group has read, or its commit", true, func() bool {
-			return s.subjects("held") != nil || testkafka.Committed(t, d.broker, d.name, previous.name+"-delay")[0].Offset == 1
+			return s.subjects("held") != nil || testkafka.Committed(t, d.broker, d.name, previous.name+"-delay")[0].Offset == 100
 		})
 		s.stop()
 		for _, target := range []string{resumed, undecided} {
