@@ -32,7 +32,7 @@ func editorRoutes(service Service) []web.Route {
 		service: service, route: setRoute, title: "New schedule", template: editorTemplate("set"), request: scheduleRequest,
 		fields: []string{
 			"topic", "reason", "existing", "base", "name", "target", "cron", "every", "zone", "start", "end", "missed", "jitter", "paused",
-			"value", "keep_value", "withheld_value", "headers", "keep_headers", "withheld_headers",
+			"value", "keep_value", "withheld_value", "headers", "keep_headers", "withheld_headers", "padded_headers",
 		},
 	}
 	apply := editor{

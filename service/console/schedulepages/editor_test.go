@@ -230,9 +230,9 @@ func TestOnlyOperatorsSetSchedules(t *testing.T) {
 func FuzzReadHeaders(f *testing.F) {
 	f.Add("a=b=c\n\n d =")
 	f.Fuzz(func(t *testing.T, text string) {
-		headers, _ := readHeaders(text)
+		headers, _ := readHeaders(text, "")
 		for _, h := range headers {
-			again, err := readHeaders(string(h.Key) + "=" + string(h.Value))
+			again, err := readHeaders(string(h.Key)+"="+string(h.Value), "")
 			require.NoError(t, err)
 			require.Equal(t, []delay.Header{h}, again)
 		}

@@ -32,13 +32,19 @@ func (in input) trimmed(name string) string { return strings.TrimSpace(in[name])
 // inputOf fills the form for an existing schedule.
 func inputOf(d *manage.Detail) input {
 	f := d.Draft()
-	var headers []string
+	var headers, padded []string
 	for _, h := range f.RawHeaders {
-		headers = append(headers, string(h.Key)+"="+string(h.Value))
+		value := string(h.Value)
+		line := string(h.Key) + "=" + value
+		headers = append(headers, line)
+		if value != strings.TrimSpace(value) {
+			padded = append(padded, line)
+		}
 	}
 	in := input{
 		"existing": "1", "base": d.Version(), "topic": d.Schedule.Topic, "name": f.Name, "target": f.Target, "cron": f.Cron, "every": f.Every, "zone": f.Zone,
 		"start": f.Start, "end": f.End, "missed": f.Missed, "jitter": f.Jitter, "value": f.Value, "headers": strings.Join(headers, "\n"),
+		"padded_headers": strings.Join(padded, "\n"),
 	}
 	for name, keep := range map[string]bool{"value": f.KeepValue, "headers": f.KeepHeaders} {
 		if keep {
@@ -67,11 +73,16 @@ func scheduleRequest(in input) (r manage.Request, err error) {
 	if in["paused"] != "" {
 		f.Paused = new(true)
 	}
-	f.RawHeaders, err = readHeaders(in["headers"])
+	f.RawHeaders, err = readHeaders(in["headers"], in["padded_headers"])
 	return manage.Request{Topic: in.trimmed("topic"), Forms: []*manage.Form{f}, Base: in["base"]}, err
 }
 
-func readHeaders(text string) (headers []delay.Header, _ error) {
+// readHeaders removes the spaces around names and values. The lines of padded are stored with such spaces, and keep them.
+func readHeaders(text, padded string) (headers []delay.Header, _ error) {
+	stored := map[string]bool{}
+	for line := range strings.SplitSeq(padded, "\n") {
+		stored[line] = true
+	}
 	for i, line := range strings.Split(text, "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -80,6 +91,9 @@ func readHeaders(text string) (headers []delay.Header, _ error) {
 		name = strings.TrimSpace(name)
 		if !found || name == "" {
 			return nil, fmt.Errorf("line %d of the headers: want NAME=VALUE", i+1)
+		}
+		if !stored[line] {
+			value = strings.TrimSpace(value)
 		}
 		headers = append(headers, delay.Header{Key: []byte(name), Value: []byte(value)})
 	}

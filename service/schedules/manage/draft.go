@@ -56,11 +56,7 @@ func (s *Service) draft(printed string, rec *delay.Record) Form {
 	d, _, _ := new(spec.Parser).Parse(rec) // Ignore the error: the draft of an invalid schedule has what could be read.
 	f := Form{
 		Name: printed, Target: d.Target, Cron: strings.NewReplacer("\r", " ", "\n", " ").Replace(d.Cron), Every: interval(&d), Zone: d.Zone,
-		Start: instant(d.Start), End: instant(d.End), Missed: string(d.Missed), Jitter: duration(d.Jitter),
-	}
-	if d.Months != 0 { // In UTC the start may have another day than the runs, and a person would edit the wrong one.
-		f.Start = localTime(d.Start, d.Zone)
-		f.End = localTime(d.End, d.Zone)
+		Start: localTime(d.Start, d.Zone), End: localTime(d.End, d.Zone), Missed: string(d.Missed), Jitter: duration(d.Jitter),
 	}
 	if strings.ContainsFunc(printed, isMistyped) {
 		f.Name = "hex:" + hex.EncodeToString(rec.Key)
