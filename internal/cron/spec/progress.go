@@ -148,7 +148,7 @@ func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, sk
 		skipped = counter.Between(t, max(since, g.From), min(g.To, now), 0).Total
 	}
 	since = max(since, p.Began)
-	keep := int64(t.missed.Keeps(maxMissed))
+	keep := int64(t.Missed().Keeps(maxMissed))
 	last, _ = t.Last(since, min(p.Time, now))
 	for _, d := range slices.Backward(p.Downtimes) {
 		skipped += max(counter.Between(t, max(since, d.From), d.To, 0).Total-keep, 0)

@@ -3,6 +3,7 @@ package spec
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,32 +29,31 @@ func timing(t *testing.T, headers string) *Timing {
 }
 
 var invalid = map[string]string{
-	"a=b":                                          "neither",
-	"schedule-every=1s;schedule-cron=@daily":       "both",
-	"schedule-every=999ms":                         "below a second",
-	"schedule-every=0":                             "below a second",
-	"schedule-every=3600":                          "with a unit",
-	"schedule-cron=0 0 30 2 *":                     "never",
-	"schedule-cron=0 0 1 * MON":                    "day",
-	"schedule-every=1s;schedule-zone=Mars/Olympus": "Mars/Olympus",
-	"schedule-every=1s;schedule-start=1800000000001;schedule-end=1800000000000": "is before",
-	"schedule-every=1s;schedule-start=1800000000":                               "not seconds",
-	"schedule-every=1s;schedule-missed=some":                                    "latest, all or none",
-	"schedule-every=1s;schedule-paused=yes":                                     "true or false",
-	"schedule-every=1s;schedule-jitter=-1s":                                     "negative",
-	"schedule-every=1s;schedule-timezone=UTC":                                   "write schedule-zone",
-	"schedule-every=1s;delay-ms=5":                                              "cannot have delay-ms",
-	"schedule-every=1s;delay-name=n":                                            "cannot have delay-name",
-	"schedule-every=1s;target-topic=":                                           "no target-topic",
-	"schedule-every=1mo;schedule-zone=UTC":                                      "needs a start",
-	"schedule-every=1mo;schedule-start=1800000000000":                           "needs a zone",
-	"schedule-every=1y;schedule-start=1800000000000;schedule-zone=":             "needs a zone",
-	"schedule-every=1y;schedule-start=1985-04-12T00:00:00Z;schedule-zone=UTC":   "before September 2001",
-	"schedule-every=1mo;schedule-cron=@daily":                                   "both",
-	"schedule-every=1M":                                                         "1m or 1mo",
-	"schedule-every=1mo2d":                                                      "whole months",
-	"schedule-every=4294967297mo":                                               "292 years",
-	"schedule-every=1h;schedule-jitter=1mo":                                     "vary in length",
+	"a=b":                                                                     "neither",
+	"schedule-every=1s;schedule-cron=@daily":                                  "both",
+	"schedule-every=999ms":                                                    "below a second",
+	"schedule-every=0":                                                        "below a second",
+	"schedule-every=3600":                                                     "with a unit",
+	"schedule-cron=0 0 30 2 *":                                                "never",
+	"schedule-cron=0 0 1 * MON":                                               "day",
+	"schedule-every=1s;schedule-zone=Mars/Olympus":                            "Mars/Olympus",
+	"schedule-every=1s;schedule-start=1800000000":                             "not seconds",
+	"schedule-every=1s;schedule-missed=some":                                  "latest, all or none",
+	"schedule-every=1s;schedule-paused=yes":                                   "true or false",
+	"schedule-every=1s;schedule-jitter=-1s":                                   "negative",
+	"schedule-every=1s;schedule-timezone=UTC":                                 "write schedule-zone",
+	"schedule-every=1s;delay-ms=5":                                            "cannot have delay-ms",
+	"schedule-every=1s;delay-name=n":                                          "cannot have delay-name",
+	"schedule-every=1s;target-topic=":                                         "no target-topic",
+	"schedule-every=1mo;schedule-zone=UTC":                                    "needs a start",
+	"schedule-every=1mo;schedule-start=1800000000000":                         "needs a zone",
+	"schedule-every=1y;schedule-start=1800000000000;schedule-zone=":           "needs a zone",
+	"schedule-every=1y;schedule-start=1985-04-12T00:00:00Z;schedule-zone=UTC": "before September 2001",
+	"schedule-every=1mo;schedule-cron=@daily":                                 "both",
+	"schedule-every=1M":                                                       "1m or 1mo",
+	"schedule-every=1mo2d":                                                    "whole months",
+	"schedule-every=4294967297mo":                                             "292 years",
+	"schedule-every=1h;schedule-jitter=1mo":                                   "vary in length",
 }
 
 func TestScheduleWithInvalidHeadersOrNullKeyIsRejected(t *testing.T) {
@@ -153,3 +153,30 @@ func TestEveryVariantOfProgressReadsTheSame(t *testing.T) {
 	}
 	require.Equal(t, "foreign ", ProgressVariant("foreign ", 0))
 }
+
+func TestScheduleThatEndsBeforeItsStartIsValidAndHasNoRun(t *testing.T) {
+	for _, when := range []string{"schedule-every=1s", "schedule-every=1mo;schedule-zone=UTC", "schedule-cron=* * * * * *"} {
+		timing := timing(t, when+";schedule-start=1800000005000;schedule-end=1800000000000")
+		for _, after := range []int64{0, 1799999999999, 1800000000000, 1800000004999} {
+			total, _ := timing.Between(after, lastTime, 1)
+			require.Zero(t, total, when)
+		}
+	}
+}
+
+func TestOnlyAnIntervalOfADayOrMoreWithAStartSendsAllMissedRunsByDefault(t *testing.T) {
+	const start = ";schedule-start=1800000000000"
+	for headers, want := range map[string]Missed{
+		"schedule-every=24h" + start:                        MissedAll,
+		"schedule-every=1mo;schedule-zone=UTC" + start:      MissedAll,
+		"schedule-every=24h;schedule-missed=latest" + start: MissedLatest,
+		"schedule-every=23h" + start:                        MissedLatest,
+		"schedule-cron=@monthly" + start:                    MissedLatest,
+		"schedule-every=24h":                                MissedLatest,
+	} {
+		require.Equal(t, want, timing(t, headers).Missed(), headers)
+		require.True(t, timing(t, headers).Equal(timing(t, headers+";schedule-missed="+string(want))), headers)
+	}
+}
+
+func utc(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339Nano) }

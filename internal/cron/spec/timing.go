@@ -6,6 +6,9 @@ import (
 	"delay-scheduler/internal/cron/calendar"
 )
 
+// Day is the interval from which each run counts as a period's work, such as a charge, that no later run replaces.
+const Day = 24 * time.Hour
+
 // Timing gives the times of a schedule's runs. It is immutable.
 type Timing struct {
 	// Exactly one of cron, every and months is set.
@@ -15,8 +18,7 @@ type Timing struct {
 	paused             bool
 	zone               *time.Location // nil if the record names none
 	start, end, jitter int64
-	missed             Missed
-	statedMissed       Missed // as the record gave it
+	missed             Missed // as the record gave it
 }
 
 type expression struct {
@@ -61,13 +63,28 @@ func (t *Timing) Suspect() bool {
 // Paused reports whether the schedule is paused.
 func (t *Timing) Paused() bool { return t.paused }
 
-// Missed returns the schedule's policy for downtime.
-func (t *Timing) Missed() Missed { return t.missed }
+// Interval returns the length of the schedule's interval, with 30 days for a month, or 0 if it has a cron expression.
+func (t *Timing) Interval() time.Duration {
+	return time.Duration(t.every)*time.Millisecond + time.Duration(t.months)*30*Day
+}
+
+// Missed returns the schedule's policy for downtime. t may be nil.
+func (t *Timing) Missed() Missed {
+	switch {
+	case t == nil:
+		return MissedLatest
+	case t.missed != "":
+		return t.missed
+	case t.start != 0 && t.Interval() >= Day:
+		return MissedAll
+	}
+	return MissedLatest
+}
 
 // Definition returns the settings from which t was made.
 func (t *Timing) Definition() Definition {
 	d := Definition{
-		Every: time.Duration(t.every) * time.Millisecond, Months: int(t.months), Start: t.start, Missed: t.statedMissed,
+		Every: time.Duration(t.every) * time.Millisecond, Months: int(t.months), Start: t.start, Missed: t.missed,
 		Jitter: time.Duration(t.jitter) * time.Millisecond, Paused: t.paused,
 	}
 	if t.zone != nil {
@@ -88,7 +105,9 @@ func (t *Timing) Equal(o *Timing) bool {
 		return t == o
 	}
 	a := *t
-	a.statedMissed = o.statedMissed
+	if a.Missed() == o.Missed() {
+		a.missed = o.missed
+	}
 	if a.months == 0 || a.zone.String() == o.zone.String() { // A duration ignores its zone, and an expression has its own.
 		a.zone = o.zone
 	}

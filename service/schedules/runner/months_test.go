@@ -22,12 +22,12 @@ func TestMonthsAfterDowntimeAndChanges(t *testing.T) {
 		at    int64
 		apply func(*spec.Definition)
 	}
-	all := change{epoch, func(d *spec.Definition) { d.Missed = spec.MissedAll }}
+	all := change{epoch, func(*spec.Definition) {}} // by default
 	for name, tt := range map[string]struct {
 		changes []change // each on top of those before
 		want    []string // the runs that are written on 1 April, each with its schedule-skipped
 	}{
-		"latest":    {[]change{{epoch, func(*spec.Definition) {}}}, []string{"03-30 07:00 2"}},
+		"latest":    {[]change{{epoch, func(d *spec.Definition) { d.Missed = spec.MissedLatest }}}, []string{"03-30 07:00 2"}},
 		"none":      {[]change{{epoch, func(d *spec.Definition) { d.Missed = spec.MissedNone }}}, nil},
 		"all":       {[]change{all}, []string{"01-30 08:00 ", "02-28 08:00 ", "03-30 07:00 "}},
 		"rewritten": {[]change{all, {day(2, 28), all.apply}}, []string{"01-30 08:00 ", "02-28 08:00 ", "03-30 07:00 "}},
