@@ -39,7 +39,11 @@ type mark struct {
 	basis   int64         // the offset of the latest record that is no repair
 	pause   []audit.Entry // the operators' changes, if one of them has paused the schedule
 	refused *RefusedChange
+	file    File
 }
+
+// lasts reports whether the mark has something that a repair must write again.
+func (m mark) lasts() bool { return m.pause != nil || m.refused != nil || m.file != File{} }
 
 // InForce is the version of a schedule that applies before a record. Timing is nil if there is no valid one.
 type InForce struct {
@@ -100,11 +104,13 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 	case repairable && stops:
 		l.Quota.keep(old.Size)
 		is.pause = was.pause
+		is.file = was.file
 		is.refused = l.refusedChange(rec, &o)
 		o = Outcome{Ignored: true, Refusal: o.Refusal}
 		l.needRepair(rec)
 	case repairable && byProducer && o.Timing != nil && was.pause != nil:
 		is.pause = was.pause
+		is.file = note.File
 		o.KeptPause = true
 		o.Definition.Paused = true
 		o.Timing, _ = l.parser.timing(&o.Definition) // Ignore the error: the same expression has just been parsed.
@@ -113,12 +119,13 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 		l.repaired(rec)
 	default:
 		is.refused = note.Refused
+		is.file = note.File
 		if o.Timing.paused && !note.ProducersPause {
 			is.pause = changes
 		}
 		l.repaired(rec)
 	}
-	if marked || stops || is.pause != nil || is.refused != nil || note.Repair != nil {
+	if marked || stops || is.lasts() || note.Repair != nil {
 		l.setMark(hash, is)
 	}
 	if !o.Ignored {
@@ -172,7 +179,7 @@ func (l *Ledger) setMark(hash uint64, m mark) {
 		return
 	}
 	maps.DeleteFunc(l.marks, func(_ uint64, old mark) bool {
-		return old.pause == nil && old.refused == nil && old.basis < m.basis-markedFor
+		return !old.lasts() && old.basis < m.basis-markedFor
 	})
 	l.sweepAt = len(l.marks) + markedFor/2
 }
@@ -208,7 +215,7 @@ func (l *Ledger) Repair(name string, d *Definition) delay.Outgoing {
 	if d != nil {
 		out = audit.Write(d.Record(""), m.pause...)
 	}
-	return withNote(out, note{Repair: &repair{TopicID: l.topicID, After: m.basis}, Refused: m.refused})
+	return withNote(out, note{Repair: &repair{TopicID: l.topicID, After: m.basis}, Refused: m.refused, File: m.file})
 }
 
 // RepairFrom returns the lowest offset that a later read must still treat as repairable, given the next offset to read and the
@@ -242,6 +249,9 @@ func (l *Ledger) OperatorsPause(name string) (_ audit.Entry, paused bool) {
 	}
 	return changes[len(changes)-1], true
 }
+
+// File returns the mark of the file that the version in force is from.
+func (l *Ledger) File(name string) File { return l.marks[Hash(name)].file }
 
 // RefusedChange returns the schedule's last change if that was refused and an earlier version is in force, or nil.
 func (l *Ledger) RefusedChange(name string) *RefusedChange { return l.marks[Hash(name)].refused }

@@ -14,6 +14,15 @@ import (
 // maxProblem limits the texts of a RefusedChange, in bytes.
 const maxProblem = 400
 
+// MaxFileName limits File.Name, in bytes.
+const MaxFileName = 255
+
+// File marks a schedule as one of an applied file. The zero value is no mark.
+type File struct {
+	Name string `json:"name"`
+	ID   uint32 `json:"id"` // tells files of the same name apart
+}
+
 var notePrefix = []byte(`{"schedule":`)
 
 // note is what a record says about itself. It is stored as a delay-change header that is no audit.Entry: release 1.0.0 ignores
@@ -23,6 +32,8 @@ type note struct {
 	Refused *RefusedChange `json:"refused,omitempty"`
 	// ProducersPause is set on an operator's edit of a schedule that its producer has paused, and may still resume.
 	ProducersPause bool `json:"producers_pause,omitempty"`
+	// File is dropped when release 1.1.0 writes the schedule again. No prune deletes it then.
+	File File `json:"file,omitzero"`
 	// Sum is the checksum of the record, so that a note which a producer has copied to another record says nothing.
 	Sum uint32 `json:"sum"`
 }
@@ -60,6 +71,9 @@ func readNote(rec *delay.Record) note {
 	var e encodedNote
 	if json.Unmarshal(rec.Headers[i].Value, &e) != nil || e.Note.Sum != checksum(rec.Key, rec.Value, rec.Headers) {
 		return note{}
+	}
+	if len(e.Note.File.Name) > MaxFileName {
+		e.Note.File = File{}
 	}
 	if r := e.Note.Refused; r != nil {
 		*r = RefusedChange{At: r.At, Problem: clip(r.Problem), Cron: clip(r.Cron), Zone: clip(r.Zone)}
@@ -112,8 +126,21 @@ func Restore(rec *delay.Record, topicID string, after int64) delay.Outgoing {
 
 // KeepProducersPause returns an operator's paused record with a note that the pause is the producer's.
 func KeepProducersPause(out delay.Outgoing) delay.Outgoing {
-	return withNote(out, note{ProducersPause: true})
+	n := readNote(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers})
+	n.ProducersPause = true
+	return withNote(out, n)
 }
+
+// WithFile returns an operator's record with a file's mark, which replaces any other note.
+func WithFile(out delay.Outgoing, file File) delay.Outgoing {
+	if file == (File{}) {
+		return out
+	}
+	return withNote(out, note{File: file})
+}
+
+// FileOf returns the mark of a record.
+func FileOf(rec *delay.Record) File { return readNote(rec).File }
 
 // operatorChanges returns the audit trail of a record that the commands, the API or the console wrote, and nil for a producer's.
 func operatorChanges(headers []delay.Header) []audit.Entry {
