@@ -65,13 +65,12 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // Join charges the customer at start, and then monthly by the calendar of a zone such as Europe/Berlin.
-// After an error, repeat the call with the same start.
+// After an error, repeat the call with the same start, within a day. For a customer who has paid, pass a start some months back.
 func (s *Service) Join(ctx context.Context, customer string, start time.Time, zone string) error {
 	if err := s.backend.SetSubscribed(ctx, customer, true); err != nil {
 		return err
 	}
-	// After a long outage of the scheduler, every missed month is still to be paid.
-	return s.producer.PutSchedule(ctx, topic, kafka.Schedule{Name: customer, Months: 1, Start: start, Zone: zone, Missed: "all"})
+	return s.producer.PutSchedule(ctx, topic, kafka.Schedule{Name: customer, Months: 1, Start: start, Zone: zone})
 }
 
 // Leave ends the subscription. After an error, repeat the call. Give a customer who returns a new id, or their old retries act.

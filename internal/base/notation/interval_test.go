@@ -74,3 +74,60 @@ func FuzzInterval(f *testing.F) {
 		require.Equal(t, months, again)
 	})
 }
+
+var calendarDaySpellings = map[int][]string{
+	1:       {"1 calendar day", "1 calendar days", "+01 Calendar-Day\r", "1calendar_day"},
+	14:      {"14 calendar days", "2 calendar weeks", " 2  CALENDAR WEEKS "},
+	106_751: {"106751 calendar days"},
+	0:       {"7d", "P1W", "168h", "1mo", "", "calendar", "1 calendar month", "1 calendar day 2h"},
+}
+
+func TestCalendarDaysHaveASpellingOfTheirOwn(t *testing.T) {
+	for want, texts := range calendarDaySpellings {
+		for _, text := range texts {
+			days, err := CalendarDays(text)
+			require.NoError(t, err, text)
+			require.Equal(t, want, days, text)
+		}
+	}
+	for want, texts := range map[error][]string{
+		errDays:    {"calendar days", "0 calendar days", "-1 calendar day", "1.5 calendar days", "1mo 2 calendar days", "-9999999999 calendar weeks"},
+		errTooLong: {"106752 calendar days", "15251 calendar weeks", "4294967297 calendar days", "99999999999999999999 calendar weeks"},
+	} {
+		for _, text := range texts {
+			_, err := CalendarDays(text)
+			require.ErrorIs(t, err, want, text)
+		}
+	}
+}
+
+// FuzzCalendarDays checks that no text is both calendar days and another interval, which an older release would run.
+func FuzzCalendarDays(f *testing.F) {
+	for _, texts := range calendarDaySpellings {
+		for _, text := range texts {
+			f.Add(text)
+		}
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		days, err := CalendarDays(text)
+		if days == 0 && err == nil {
+			return
+		}
+		_, _, intervalErr := Interval(text)
+		require.Error(t, intervalErr)
+		again, _ := CalendarDays(FormatCalendarDays(days))
+		require.Equal(t, days, again)
+	})
+}
+
+func TestWholeDaysAreWrittenInDaysAndWeeksAlone(t *testing.T) {
+	for want, texts := range map[int][]string{
+		1:  {"1d", "1D", "P1D", " 1 day\r", "+1d", "1.0d"},
+		16: {"16 days", "2w2d", "2 weeks 2 days", "P2W2D", "p16d"},
+		0:  {"", "24h", "PT24H", "86400000ms", "1d24h", "P1DT24H", "1.5d", "0.5w", "0d", "-1d", "1..d", "999999d", "1mo", "1 calendar day"},
+	} {
+		for _, text := range texts {
+			require.Equal(t, want, WholeDays(text), text)
+		}
+	}
+}

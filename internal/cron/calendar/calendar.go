@@ -1,4 +1,4 @@
-// Package calendar finds the instants at which a cron expression, or an interval of months, fires in a time zone.
+// Package calendar finds the instants at which a cron expression, or an interval of months or days, fires in a time zone.
 //
 // The cron library only evaluates wall-clock values, as if they were UTC. This package maps them
 // to instants, because the library's own mapping repeats a run when clocks go back and misses

@@ -45,6 +45,7 @@ type Definition struct {
 	Target     string
 	Cron, Zone string
 	Every      time.Duration
+	Days       int   // schedule-every, if it has calendar days or weeks
 	Months     int   // schedule-every, if it has months or years
 	Start, End int64 // both inclusive
 	Missed     Missed
@@ -69,6 +70,7 @@ func (d *Definition) Record(topic string) delay.Outgoing {
 	add(d.Target != "", delay.HeaderTargetTopic, d.Target)
 	add(d.Cron != "", delay.HeaderScheduleCron, d.Cron)
 	add(d.Every != 0, delay.HeaderScheduleEvery, d.Every.String())
+	add(d.Days != 0, delay.HeaderScheduleEvery, notation.FormatCalendarDays(d.Days))
 	add(d.Months != 0, delay.HeaderScheduleEvery, notation.FormatMonths(d.Months))
 	add(d.Zone != "", delay.HeaderScheduleZone, d.Zone)
 	add(d.Start != 0, delay.HeaderScheduleStart, strconv.FormatInt(d.Start, 10))

@@ -87,16 +87,21 @@ func referenceRun(start time.Time, months int) time.Time {
 	for day.Day() < start.Day() && day.AddDate(0, 0, 1).Month() == day.Month() {
 		day = day.AddDate(0, 0, 1)
 	}
+	return whenClockReaches(day, start.Location())
+}
+
+// whenClockReaches returns the first instant at which the zone's clock shows day, which is given in UTC, or a later time.
+func whenClockReaches(day time.Time, zone *time.Location) time.Time {
 	const tick = time.Minute // Clocks change only at whole minutes.
-	for at := day.Add(-15 * time.Hour).Truncate(tick).In(start.Location()); ; at = at.Add(tick) {
+	for at := day.Add(-15 * time.Hour).Truncate(tick).In(zone); ; at = at.Add(tick) {
 		if left := day.Sub(wallOf(at)); left < tick {
 			return at.Add(max(left, 0))
 		}
 	}
 }
 
-// startNearAChange returns a start whose run, after the given number of months, is often near a change of the zone's clocks.
-func startNearAChange(rng *rand.Rand, zone *time.Location, months int) time.Time {
+// startNearAChange returns a start whose run, after the given number of months and days, is often near a change of the zone's clocks.
+func startNearAChange(rng *rand.Rand, zone *time.Location, months, days int) time.Time {
 	year := []int{2010, 2011, 2018, 2027, 2040, 2088}[rng.IntN(6)]
 	near := time.Date(year, 1, 1, rng.IntN(366*24), 0, 0, 0, zone)
 	if _, change := near.ZoneBounds(); !change.IsZero() && rng.IntN(5) > 0 {
@@ -104,26 +109,28 @@ func startNearAChange(rng *rand.Rand, zone *time.Location, months int) time.Time
 	}
 	shift := time.Duration(rng.IntN(17)-8) * 15 * time.Minute
 	shift += []time.Duration{0, 0, -time.Millisecond, 7250 * time.Millisecond}[rng.IntN(4)]
-	if months == 0 {
+	if months+days == 0 {
 		return near.Add(shift)
 	}
 	w := wallOf(near.Add(-time.Second)).Add(time.Second + shift)
-	return time.Date(w.Year(), w.Month()-time.Month(months), w.Day(), w.Hour(), w.Minute(), w.Second(), w.Nanosecond(), zone)
+	return time.Date(w.Year(), w.Month()-time.Month(months), w.Day()-days, w.Hour(), w.Minute(), w.Second(), w.Nanosecond(), zone)
+}
+
+var oddZones = []string{
+	"UTC", "Europe/Berlin", "Australia/Lord_Howe", "Pacific/Apia", "America/Sao_Paulo", "Asia/Kathmandu", "Africa/Casablanca", "Europe/Dublin",
+	"Antarctica/Troll", "America/St_Johns", "America/Havana", "Pacific/Chatham", "Pacific/Kiritimati", "America/Nuuk",
 }
 
 func TestMonthsMatchAReferenceInZonesWithOddRules(t *testing.T) {
 	const count = 6
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	skipped := 0
-	for _, name := range []string{
-		"UTC", "Europe/Berlin", "Australia/Lord_Howe", "Pacific/Apia", "America/Sao_Paulo", "Asia/Kathmandu", "Africa/Casablanca", "Europe/Dublin",
-		"Antarctica/Troll", "America/St_Johns", "America/Havana", "Pacific/Chatham", "Pacific/Kiritimati", "America/Nuuk",
-	} {
+	for _, name := range oddZones {
 		zone, err := calendar.Zone(name)
 		require.NoError(t, err)
 		for range 40 {
 			months := []int{1, 1, 2, 3, 7, 12, 24}[rng.IntN(7)]
-			start := startNearAChange(rng, zone, months*rng.IntN(4))
+			start := startNearAChange(rng, zone, months*rng.IntN(4), 0)
 			var runs []int64
 			for n := range count {
 				run := referenceRun(start, n*months)

@@ -11,10 +11,11 @@ const Day = 24 * time.Hour
 
 // Timing gives the times of a schedule's runs. It is immutable.
 type Timing struct {
-	// Exactly one of cron, every and months is set.
+	// Exactly one of cron, every, days and months is set.
 	cron               *expression
 	every              int64
-	months             int32
+	days               int32
+	months             int16
 	paused             bool
 	zone               *time.Location // nil if the record names none
 	start, end, jitter int64
@@ -35,13 +36,13 @@ func (t *Timing) Cron() *calendar.Cron {
 	return t.cron.Cron
 }
 
-// Words says when a cron expression or an interval of months fires. It returns "" for any other interval. t may be nil.
+// Words says when a cron expression or a calendar interval fires. It returns "" for any other interval. t may be nil.
 func (t *Timing) Words() string {
 	switch {
 	case t.Cron() != nil:
 		return t.cron.Words()
-	case t != nil && t.months != 0:
-		return calendar.MonthsWords(t.localStart(), int(t.months))
+	case t != nil && t.byCalendar():
+		return t.calendar().Words()
 	}
 	return ""
 }
@@ -65,7 +66,7 @@ func (t *Timing) Paused() bool { return t.paused }
 
 // Interval returns the length of the schedule's interval, with 30 days for a month, or 0 if it has a cron expression.
 func (t *Timing) Interval() time.Duration {
-	return time.Duration(t.every)*time.Millisecond + time.Duration(t.months)*30*Day
+	return time.Duration(t.every)*time.Millisecond + (time.Duration(t.days)+30*time.Duration(t.months))*Day
 }
 
 // Missed returns the schedule's policy for downtime. t may be nil.
@@ -84,7 +85,7 @@ func (t *Timing) Missed() Missed {
 // Definition returns the settings from which t was made.
 func (t *Timing) Definition() Definition {
 	d := Definition{
-		Every: time.Duration(t.every) * time.Millisecond, Months: int(t.months), Start: t.start, Missed: t.missed,
+		Every: time.Duration(t.every) * time.Millisecond, Days: int(t.days), Months: int(t.months), Start: t.start, Missed: t.missed,
 		Jitter: time.Duration(t.jitter) * time.Millisecond, Paused: t.paused,
 	}
 	if t.zone != nil {
@@ -108,7 +109,7 @@ func (t *Timing) Equal(o *Timing) bool {
 	if a.Missed() == o.Missed() {
 		a.missed = o.missed
 	}
-	if a.months == 0 || a.zone.String() == o.zone.String() { // A duration ignores its zone, and an expression has its own.
+	if !a.byCalendar() || a.zone.String() == o.zone.String() { // A duration ignores its zone, and an expression has its own.
 		a.zone = o.zone
 	}
 	if a.cron != nil && o.cron != nil && a.cron.text == o.cron.text {
@@ -133,8 +134,8 @@ func (t *Timing) Next(after int64) (at int64, ok bool) {
 
 // run returns the time of an interval's run number n. Run 0 is at the start.
 func (t *Timing) run(n int64) int64 {
-	if t.months != 0 {
-		return calendar.AddMonths(t.localStart(), int(n)*int(t.months)).UnixMilli()
+	if t.byCalendar() {
+		return t.calendar().Run(int(n)).UnixMilli()
 	}
 	return t.start + n*t.every
 }
@@ -145,13 +146,26 @@ func (t *Timing) runsUpTo(at int64) int64 {
 	switch {
 	case at < t.start:
 		return 0
-	case t.months != 0:
-		return int64(calendar.MonthsBetween(t.localStart(), time.UnixMilli(at)))/int64(t.months) + 1
+	case t.byCalendar():
+		return int64(t.calendar().LastRun(time.UnixMilli(at))) + 1
 	}
 	return (at-t.start)/t.every + 1
 }
 
-func (t *Timing) localStart() time.Time { return time.UnixMilli(t.start).In(t.zone) }
+// byCalendar reports whether the interval follows the zone's clock, and not elapsed time.
+func (t *Timing) byCalendar() bool { return t.days != 0 || t.months != 0 }
+
+func (t *Timing) calendar() calendar.Interval {
+	return calendar.Interval{Start: time.UnixMilli(t.start).In(t.zone), Months: int(t.months), Days: int(t.days)}
+}
+
+// isNumbered reports whether each run in (after, upTo] has one number, so that they can be counted without visiting them.
+func (t *Timing) isNumbered(after, upTo int64) bool {
+	if t.byCalendar() {
+		return !t.calendar().MayCoincide(time.UnixMilli(max(after, t.start)), time.UnixMilli(min(upTo, t.end)))
+	}
+	return t.cron == nil
+}
 
 // Due returns when a run is delivered: its scheduled time (nominal) plus a jitter that is derived from that time
 // and the name.
@@ -196,7 +210,7 @@ func mix(h uint64) uint64 {
 // in ascending order.
 func (t *Timing) Between(after, upTo int64, keep int) (total int64, last []int64) {
 	at, ok := t.Next(after)
-	if ok && at <= upTo && t.cron == nil {
+	if ok && at <= upTo && t.isNumbered(after, upTo) {
 		before := t.runsUpTo(after)
 		total = max(t.runsUpTo(upTo)-before-int64(keep), 0)
 		at, ok = t.Next(t.run(before+total) - 1)

@@ -110,7 +110,10 @@ func localTime(ms int64, zoneName string) string {
 
 // interval formats the schedule's interval. It returns "" if there is none.
 func interval(d *spec.Definition) string {
-	if d.Months != 0 {
+	switch {
+	case d.Days != 0:
+		return notation.FormatCalendarDays(d.Days)
+	case d.Months != 0:
 		return notation.FormatMonths(d.Months)
 	}
 	return duration(d.Every)

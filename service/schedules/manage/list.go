@@ -42,7 +42,7 @@ type Schedule struct {
 	Warning string    `json:"warning,omitempty"` // why its cron expression may not mean what its author meant
 	Target  string    `json:"target,omitempty"`
 	Cron    string    `json:"cron,omitempty"`
-	Words   string    `json:"words,omitempty"` // the cron expression or the interval of months in words
+	Words   string    `json:"words,omitempty"` // the cron expression or the calendar interval in words
 	Every   string    `json:"every,omitempty"`
 	Zone    string    `json:"zone"`
 	Start   time.Time `json:"start,omitzero"`
@@ -87,7 +87,7 @@ func (s Schedule) When() string {
 	switch {
 	case s.Cron != "":
 		return s.Cron + " (" + s.Zone + ")"
-	case s.Every != "" && s.Words != "": // Months are counted in the zone.
+	case s.Every != "" && s.Words != "": // Days and months are counted in the zone.
 		return "every " + s.Every + " (" + s.Zone + ")"
 	case s.Every != "":
 		return "every " + s.Every
