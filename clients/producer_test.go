@@ -28,7 +28,7 @@ type call struct {
 	Jitter                     int64 `json:"jitter_ms"`
 	Start                      int64 `json:"start_ms"`
 	End                        int64 `json:"end_ms"`
-	Months                     int
+	Days, Months               int
 	Paused, Delete             bool
 	Headers, Cause             headers
 }
@@ -72,7 +72,7 @@ func (c call) schedule(ctx context.Context, p *kafka.DelayProducer) error {
 		write = p.PauseSchedule
 	}
 	return write(ctx, string(c.Topic), kafka.Schedule{
-		Name: string(c.Name), Value: c.Value, Cron: c.Cron, Months: c.Months, Zone: c.Zone, Missed: c.Missed, Headers: c.Headers.list(),
+		Name: string(c.Name), Value: c.Value, Cron: c.Cron, Days: c.Days, Months: c.Months, Zone: c.Zone, Missed: c.Missed, Headers: c.Headers.list(),
 		Every: time.Duration(c.Every) * time.Millisecond, Jitter: time.Duration(c.Jitter) * time.Millisecond,
 		Start: optionalTime(c.Start), End: optionalTime(c.End),
 	})

@@ -19,7 +19,7 @@ type schedule struct {
 		Jitter                  int64 `json:"jitter_ms"`
 		Start                   int64 `json:"start_ms"`
 		End                     int64 `json:"end_ms"`
-		Months                  int
+		Days, Months            int
 		Paused, Delete          bool
 		Headers                 headers
 	}
@@ -30,7 +30,7 @@ func (v schedule) definition() spec.Definition {
 	c := v.Call
 	return spec.Definition{
 		Name: c.Name, Target: c.Topic, Cron: c.Cron, Zone: c.Zone, Start: c.Start, End: c.End, Missed: c.Missed, Paused: c.Paused,
-		Months: c.Months, Every: time.Duration(c.Every) * time.Millisecond, Jitter: time.Duration(c.Jitter) * time.Millisecond,
+		Days: c.Days, Months: c.Months, Every: time.Duration(c.Every) * time.Millisecond, Jitter: time.Duration(c.Jitter) * time.Millisecond,
 	}
 }
 
@@ -47,7 +47,7 @@ func TestScheduleTestVectorsMatchSchedulersParser(t *testing.T) {
 		require.Equal(t, v.definition(), got)
 	})
 	each(t, "bad_schedule", func(t *testing.T, v schedule) {
-		if v.Call.Months != 0 && v.Call.Every != 0 {
+		if c := v.Call; c.Months != 0 && c.Every != 0 || c.Days != 0 && (c.Months != 0 || c.Every != 0) {
 			return // Both are written as schedule-every, so only a library can see this mistake.
 		}
 		d := v.definition()

@@ -11,24 +11,28 @@ import (
 	"delay-scheduler/internal/cron/spec"
 )
 
-// Schedule sends Value to a target repeatedly, with Name as the key. Set Name, and one of Cron, Every and Months.
+// Schedule sends Value to a target repeatedly, with Name as the key. Set Name, and one of Cron, Every, Days and Months.
 // Its methods are for a service with its own client, like those of [Delayed].
 type Schedule struct {
 	Name  string
 	Value []byte
 	// Cron has five fields, six with leading seconds, or a descriptor such as @daily.
 	Cron string
-	// Every is an interval of at least a second.
+	// Every is an interval of elapsed time, of at least a second.
 	Every time.Duration
+	// Days is an interval of calendar days, and needs Start and Zone. Each run has the local time of Start, also after the clocks
+	// have changed.
+	Days int
 	// Months is an interval of calendar months, and needs Start and Zone. Each run has the day and local time of Start. In a month
 	// that lacks this day, the run is on the last.
 	Months int
-	// Zone is an IANA name. Default, except with Months: UTC.
+	// Zone is an IANA name. Default, except with Days or Months: UTC.
 	Zone string
-	// Start and End limit the runs, and are both inclusive. A new schedule gets its first run once, even if that is up to
-	// 60 s old.
+	// Start and End limit the runs, and are both inclusive. With an End before Start, there are none. A new schedule gets its first
+	// run once, even if that is up to 60 s old, or up to a day with an interval of a day or more.
 	Start, End time.Time
-	// Missed says which runs are sent after a downtime: latest (the default), all or none.
+	// Missed says which runs are sent after a downtime: latest, all or none. Default: all for an interval of a day or more that
+	// has a Start, and otherwise latest.
 	Missed string
 	// Jitter delays each run by up to this long.
 	Jitter time.Duration
@@ -74,6 +78,9 @@ func (s Schedule) headers(target string) delay.HeaderBuilder {
 	if s.Every != 0 {
 		h.AddDuration(delay.HeaderScheduleEvery, s.Every, "ms")
 	}
+	if s.Days != 0 {
+		h.AddText(delay.HeaderScheduleEvery, notation.FormatCalendarDays(s.Days))
+	}
 	if s.Months != 0 {
 		h.AddText(delay.HeaderScheduleEvery, notation.FormatMonths(s.Months))
 	}
@@ -98,8 +105,13 @@ func (s Schedule) source(target string) string { return cmp.Or(s.Source, target+
 
 // checkInterval finds what the parser cannot: of two schedule-every headers, it would read the last.
 func (s Schedule) checkInterval() error {
-	if s.Every != 0 && s.Months != 0 {
+	switch {
+	case s.Every != 0 && s.Months != 0:
 		return errors.New("the schedule has both Every and Months: remove one")
+	case s.Every != 0 && s.Days != 0:
+		return errors.New("the schedule has both Every and Days: remove one")
+	case s.Days != 0 && s.Months != 0:
+		return errors.New("the schedule has both Days and Months: remove one")
 	}
 	return nil
 }

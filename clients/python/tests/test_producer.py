@@ -37,6 +37,8 @@ def test_serializer_gets_target(kafka):
         (lambda p: p.replace("orders", SOON, "", key="k", name=None), "0 bytes"),
         (lambda p: p.put_schedule(Schedule("a", "b", cron="@daily", zone="Berlin")), "IANA"),
         (lambda p: p.put_schedule(Schedule("a", "b", cron="@daily", headers={"origin-time": "1"})), "use start"),
+        (lambda p: p.put_schedule(Schedule("a", "b", days=timedelta(7), zone="UTC", start=START)), "whole number"),
+        (lambda p: p.put_schedule(Schedule("a", "b", days=7, start=START)), "days but no zone"),
         (lambda p: p.put_schedule(Schedule("a", "b", months=1.5, zone="UTC", start=START)), "whole number"),
         (lambda p: p.put_schedule(Schedule("a", "b", months=True, zone="UTC", start=START)), "whole number"),
         (lambda p: p.put_schedule(Schedule("a", "b", months=3504, zone="UTC", start=START)), "1 to 3503"),

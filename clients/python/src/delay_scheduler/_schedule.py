@@ -11,12 +11,14 @@ from ._headers import Header, Headers, duration_ms, epoch_ms
 
 log = logging.getLogger("delay_scheduler")
 
-_MAX_MONTHS = 292 * 12 - 1  # the scheduler's limit
+# The scheduler's limits.
+_MAX_DAYS = 106_751
+_MAX_MONTHS = 292 * 12 - 1
 
 
 @dataclass(frozen=True)
 class Schedule:
-    """Sends value to topic repeatedly, with name as the key. Set one of cron, every and months."""
+    """Sends value to topic repeatedly, with name as the key. Set one of cron, every, days and months."""
 
     topic: str
     name: str
@@ -25,6 +27,9 @@ class Schedule:
     cron: str | None = None
     """Five fields, six with leading seconds, or a descriptor such as @daily. Another dialect's logs a warning."""
     every: timedelta | None = None
+    """Elapsed time, so timedelta(days=1) shifts on the local clock when daylight saving begins or ends."""
+    days: int | None = None
+    """Runs at start, and then every so many calendar days at the same time in zone. It needs both of those fields."""
     months: int | None = None
     """Runs at start, and then every so many months at the same time in zone. It needs both of those fields.
 
@@ -33,10 +38,18 @@ class Schedule:
     zone: str | None = None
     """An IANA name. The default is UTC."""
     start: datetime | None = None
-    """Allows no run before this time. A new schedule gets its first run once, even if that is up to 60 s old."""
+    """Allows no run before this time.
+
+    A new schedule gets its first run once, even if that is up to 60 s old, or up to a day with an interval of a day
+    or more.
+    """
     end: datetime | None = None
+    """Allows no run after this time. With an end before the start, the schedule has no runs."""
     missed: Literal["latest", "all", "none"] | None = None
-    """Which runs to send after downtime. The default is latest."""
+    """Which runs to send after downtime.
+
+    The default is all for an interval of a day or more that has a start, and otherwise latest.
+    """
     jitter: timedelta | None = None
     paused: bool = False
     headers: Headers | None = None
@@ -46,8 +59,8 @@ class Schedule:
 
 def schedule_headers(s: Schedule) -> list[Header]:
     """Return the schedule-* headers. Mistakes raise here, where the caller sees them."""
-    if sum(timing is not None for timing in (s.cron, s.every, s.months)) != 1:
-        raise ValueError(f"the schedule {s.name!r} needs cron, every or months: set exactly one")
+    if sum(timing is not None for timing in (s.cron, s.every, s.days, s.months)) != 1:
+        raise ValueError(f"the schedule {s.name!r} needs cron, every, days or months: set exactly one")
     if s.cron is not None:
         _check_cron(s.cron)
         warning = cron_warning(s.cron)
@@ -57,8 +70,6 @@ def schedule_headers(s: Schedule) -> list[Header]:
         _check_zone(s.zone)
     start = None if s.start is None else epoch_ms("the start", s.start)
     end = None if s.end is None else epoch_ms("the end", s.end, round_up=False)
-    if start is not None and end is not None and end < start:
-        raise ValueError(f"the end {s.end} is before the start {s.start}: the schedule would never run")
     if s.missed not in (None, "latest", "all", "none"):
         raise ValueError(f"missed {s.missed!r} is unknown: use 'latest', 'all' or 'none'")
     values = {
@@ -81,17 +92,24 @@ def _interval(s: Schedule) -> str | None:
         if every < 1000:
             raise ValueError(f"the interval of {every} ms is too short: use 1 s or more")
         return f"{every}ms"
-    if s.months is None:
-        return None
-    if not isinstance(s.months, int) or isinstance(s.months, bool):
-        raise TypeError(f"months is {s.months!r}: pass a whole number, such as 12 for a year")
-    if not 1 <= s.months <= _MAX_MONTHS:
-        raise ValueError(f"months is {s.months}: use 1 to {_MAX_MONTHS}")
+    if s.days is not None:
+        _check_calendar(s, "days", s.days, _MAX_DAYS)
+        return "1 calendar day" if s.days == 1 else f"{s.days:d} calendar days"
+    if s.months is not None:
+        _check_calendar(s, "months", s.months, _MAX_MONTHS)
+        return f"{s.months:d}mo"
+    return None
+
+
+def _check_calendar(s: Schedule, unit: str, count: int, limit: int) -> None:
+    if not isinstance(count, int) or isinstance(count, bool):
+        raise TypeError(f"{unit} is {count!r}: pass a whole number, such as 1")
+    if not 1 <= count <= limit:
+        raise ValueError(f"{unit} is {count}: use 1 to {limit}")
     if s.start is None:
-        raise ValueError(f"the schedule {s.name!r} has months but no start: set start to the time of its first run")
+        raise ValueError(f"the schedule {s.name!r} has {unit} but no start: set start to the time of its first run")
     if s.zone is None:
-        raise ValueError(f"the schedule {s.name!r} has months but no zone: set an IANA name such as 'Europe/Berlin'")
-    return f"{s.months:d}mo"
+        raise ValueError(f"the schedule {s.name!r} has {unit} but no zone: set an IANA name such as 'Europe/Berlin'")
 
 
 def _check_cron(cron: str) -> None:

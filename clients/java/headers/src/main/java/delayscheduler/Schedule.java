@@ -36,8 +36,9 @@ public final class Schedule<V> {
 
     private static final System.Logger LOG = System.getLogger(Schedule.class.getName());
     private static final Duration SHORTEST_INTERVAL = Duration.ofSeconds(1);
-    /** The scheduler takes no interval of 292 years or more. */
+    /** The scheduler takes no interval of over about 292 years. */
     private static final int MAX_MONTHS = 292 * 12 - 1;
+    private static final int MAX_DAYS = 106_751;
 
     private final String topic;
     private final String name;
@@ -67,11 +68,20 @@ public final class Schedule<V> {
         return of(topic, name, value).with(Option.CRON, text);
     }
 
-    /** Runs at an interval of a second or more, counted from the start or else from the epoch. */
+    /** Runs at an interval of elapsed time, a second or more, counted from the start or else from the epoch. */
     public static <V> Schedule<V> every(String topic, String name, V value, Duration interval) {
         long millis = Checks.millis("interval", interval);
         Checks.require(interval.compareTo(SHORTEST_INTERVAL) >= 0, "the interval " + interval + " is too short: use a second or more");
         return of(topic, name, value).with(Option.EVERY, millis + "ms");
+    }
+
+    /**
+     * Runs at the start, and then every so many calendar days at its local time, also after the clocks have changed. A week is 7 days.
+     * The start's zone must have a name, such as Europe/Berlin, or be UTC.
+     */
+    public static <V> Schedule<V> everyDays(String topic, String name, V value, int days, ZonedDateTime start) {
+        Checks.require(days >= 1 && days <= MAX_DAYS, "the interval of " + days + " days is not valid: use 1 to " + MAX_DAYS);
+        return of(topic, name, value).byCalendar(days + (days == 1 ? " calendar day" : " calendar days"), start);
     }
 
     /**
@@ -80,8 +90,7 @@ public final class Schedule<V> {
      */
     public static <V> Schedule<V> everyMonths(String topic, String name, V value, int months, ZonedDateTime start) {
         Checks.require(months >= 1 && months <= MAX_MONTHS, "the interval of " + months + " months is not valid: use 1 to " + MAX_MONTHS);
-        Checks.require(start != null, "the interval of " + months + " months has no start: give the time and zone of the first run");
-        return of(topic, name, value).with(Option.EVERY, months + "mo").zone(start.getZone()).start(start.toInstant());
+        return of(topic, name, value).byCalendar(months + "mo", start);
     }
 
     /** Returns the record that deletes a schedule. */
@@ -89,7 +98,7 @@ public final class Schedule<V> {
         return of(topic, name, null).record(null, new RecordHeaders());
     }
 
-    /** Sets the time zone of the cron expression or the months. The default is UTC. */
+    /** Sets the time zone of the cron expression, the days or the months. The default is UTC. */
     public Schedule<V> zone(ZoneId zone) {
         if (ZoneId.getAvailableZoneIds().contains(zone.getId())) {
             return with(Option.ZONE, zone.getId());
@@ -98,17 +107,23 @@ public final class Schedule<V> {
         return with(Option.ZONE, "UTC");
     }
 
-    /** Allows no run before this time. A new schedule gets its first run once, even if that is up to 60 s old. */
+    /**
+     * Allows no run before this time. A new schedule gets its first run once, even if that is up to 60 s old, or up to a day with an
+     * interval of a day or more.
+     */
     public Schedule<V> start(Instant time) {
         return with(Option.START, Checks.millis("start", time));
     }
 
-    /** Allows no run after this time. */
+    /** Allows no run after this time. With an end before the start, the schedule has no runs. */
     public Schedule<V> end(Instant time) {
         return with(Option.END, Checks.millis("end", time));
     }
 
-    /** Chooses the runs that are sent after downtime. The default is the latest. */
+    /**
+     * Chooses the runs that are sent after downtime. The default is all for an interval of a day or more that has a start, and otherwise
+     * the latest.
+     */
     public Schedule<V> missed(Missed missed) {
         return with(Option.MISSED, missed.name().toLowerCase(Locale.ROOT));
     }
@@ -152,12 +167,14 @@ public final class Schedule<V> {
         return new Schedule<>(Checks.topic(topic), Checks.delayName(name), value, new EnumMap<>(Option.class), List.of());
     }
 
+    private Schedule<V> byCalendar(String interval, ZonedDateTime start) {
+        Checks.require(start != null, "the interval of " + interval + " has no start: give the time and zone of the first run");
+        return with(Option.EVERY, interval).zone(start.getZone()).start(start.toInstant());
+    }
+
     private Schedule<V> with(Option option, Object text) {
         Map<Option, Object> all = new EnumMap<>(options);
         all.put(option, text);
-        if (all.get(Option.START) instanceof Long start && all.get(Option.END) instanceof Long end) {
-            Checks.require(start <= end, "the end " + Instant.ofEpochMilli(end) + " is before the start " + Instant.ofEpochMilli(start));
-        }
         return new Schedule<>(topic, name, value, all, own);
     }
 }

@@ -182,10 +182,10 @@ class VectorsTest {
         return each("schedule", v -> check(v.get("want"), v.get("want"), schedule(v.get("call"))));
     }
 
-    /** The factory methods cannot express a schedule with several of an expression, an interval and months, or with none. */
+    /** The factory methods cannot express a schedule with several of an expression, an interval, days and months, or with none. */
     @TestFactory
     Stream<DynamicTest> badSchedules() {
-        return all("bad_schedule").filter(v -> Stream.of("cron", "every_ms", "months").filter(v.get("call")::has).count() == 1)
+        return all("bad_schedule").filter(v -> Stream.of("cron", "every_ms", "days", "months").filter(v.get("call")::has).count() == 1)
                 .map(v -> test(v, bad -> assertThrows(IllegalArgumentException.class, () -> schedule(bad.get("call")))));
     }
 
@@ -252,10 +252,12 @@ class VectorsTest {
         if (call.has("delete")) {
             return Schedule.delete(topic, name);
         }
-        if (call.has("months")) {
+        if (call.has("days") || call.has("months")) {
             ZonedDateTime start = call.has("start_ms") && call.has("zone")
                     ? Instant.ofEpochMilli(call.get("start_ms").asLong()).atZone(ZoneId.of(text(call.get("zone")))) : null;
-            return withOptions(Schedule.everyMonths(topic, name, bytes(call.get("value")), call.get("months").asInt(), start), call);
+            return withOptions(call.has("days")
+                    ? Schedule.everyDays(topic, name, bytes(call.get("value")), call.get("days").asInt(), start)
+                    : Schedule.everyMonths(topic, name, bytes(call.get("value")), call.get("months").asInt(), start), call);
         }
         Schedule<byte[]> s = call.has("cron")
                 ? Schedule.cron(topic, name, bytes(call.get("value")), text(call.get("cron")))
