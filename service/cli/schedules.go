@@ -113,12 +113,12 @@ func newSchedulesList() *cobra.Command {
 func newSchedulesShow() *cobra.Command {
 	return newScheduleCommand(&cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show a schedule, its next five runs and who changed it",
+		Short:   "Show a schedule, its next five runs, and who changed or triggered it",
 		Example: "  scheduler schedules show report -c scheduler.yaml",
 		Args:    command.Args(cobra.ExactArgs(1)),
 	}, func(s *scheduleCommand, args []string) error {
 		return s.step(func(ctx context.Context) error {
-			d, err := s.service.Show(ctx, s.topic, args[0])
+			d, err := s.service.Overview(ctx, s.topic, args[0])
 			if err != nil {
 				return err
 			}
@@ -126,7 +126,7 @@ func newSchedulesShow() *cobra.Command {
 			if s.output == "json" {
 				return safejson.Encode(s.OutOrStdout(), d)
 			}
-			return printSchedule(s.OutOrStdout(), &d.Schedule)
+			return printSchedule(s.OutOrStdout(), &d.Schedule, d.Triggers)
 		})
 	})
 }
@@ -159,6 +159,9 @@ func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Req
 		view := command.MessageWriter(c, s.output)
 		printSchedulePlan(view, plan)
 		if len(plan.Changes) > 0 && !dryRun {
+			if err := plan.CheckForce(); err != nil {
+				return err
+			}
 			if !yes {
 				if err := command.Confirm(c, "Go ahead?"); err != nil {
 					return err
@@ -184,11 +187,20 @@ func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Req
 }
 
 func newSchedulesTrigger() *cobra.Command {
-	return newScheduleChange(&cobra.Command{
-		Use: "trigger NAME", Short: "Send one extra run now, even if the schedule is paused", Args: command.Args(cobra.ExactArgs(1)),
-		Example: "  scheduler schedules trigger report -c scheduler.yaml --reason OPS-42",
-	}, func(args []string) (manage.Request, error) {
-		return manage.Request{Action: manage.Trigger, Name: args[0]}, nil
+	r := manage.Request{Action: manage.Trigger}
+	c := &cobra.Command{
+		Use: "trigger NAME", Short: "Send an extra run now, or with --for a planned run that is missing", Args: command.Args(cobra.ExactArgs(1)),
+		Long: `Send one run now, even if the schedule is paused. Its schedule-time is now, so it is an extra run.
+With --for, it has the schedule-time of that planned run, and the value that the schedule had then.`,
+		Example: `  scheduler schedules trigger report -c scheduler.yaml --reason OPS-42
+  scheduler schedules trigger sub-4711 --for 2027-01-30 -c scheduler.yaml`,
+	}
+	c.Flags().StringVar(&r.For, "for", "", `day or time of the planned run, in the schedule's zone, such as "2027-01-30 09:00"`)
+	c.Flags().BoolVar(&r.Force, "force", false, "send the run of --for even if the source has it, or the schedule was paused or not yet written")
+	command.NotEmpty(c, "for")
+	return newScheduleChange(c, func(args []string) (manage.Request, error) {
+		r.Name = args[0]
+		return r, nil
 	})
 }
 

@@ -92,7 +92,7 @@ func printSchedulesCSV(w io.Writer, list *manage.Listing) error {
 	return terminal.CSV(w, []string{"topic", "name", "state", "cron", "every", "zone", "target", "last_run", "next_run", "skipped", "notes"}, rows)
 }
 
-func printSchedule(w io.Writer, s *manage.Schedule) error {
+func printSchedule(w io.Writer, s *manage.Schedule, triggers manage.Triggers) error {
 	fields := [][2]string{
 		{"topic", fmt.Sprintf("%s, partition %d", s.Topic, s.Partition)},
 		{"warning", duplicateNote(s)},
@@ -116,7 +116,14 @@ func printSchedule(w io.Writer, s *manage.Schedule) error {
 	detail.Fields(w, fields)
 	fmt.Fprintln(w, "\nnext runs")
 	printRuns(w, s)
-	fmt.Fprintln(w)
+	fmt.Fprintln(w, "\ntriggers")
+	for _, run := range triggers.Runs {
+		fmt.Fprintln(w, " ", terminal.Escape("for "+runTime(run.ScheduleTime)+", "+detail.Change(run.Change)))
+	}
+	if len(triggers.Runs) == 0 {
+		fmt.Fprintln(w, "  none found")
+	}
+	fmt.Fprintf(w, "  %s\n\n", terminal.Escape(triggers.Searched))
 	return detail.Record(w, &recordview.Shown{KeyText: s.Name}, s.Value, s.Headers)
 }
 
@@ -154,12 +161,17 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 			continue
 		}
 		switch {
+		case !c.For.IsZero():
+			fmt.Fprintf(w, "  the run of %s now, and then:\n", runTime(c.For))
 		case c.Action == manage.Trigger:
 			fmt.Fprintln(w, "  one extra run now, and then:")
 		case c.Action == manage.Delete && s.NextRuns != nil:
 			fmt.Fprintln(w, "  these and all later runs will not be sent:")
 		}
 		printRuns(w, s)
+	}
+	for _, why := range p.NeedsForce {
+		fmt.Fprintln(w, terminal.Escape("needs --force: "+why))
 	}
 	fmt.Fprintf(w, "%s: %s, %s unchanged\n", p.Topic, human.Plural(len(p.Changes), "change"), human.Count(p.Unchanged))
 }

@@ -21,6 +21,8 @@ type Schedules struct {
 	Sample  []Schedule `json:"sample"` // the first matches, by topic and name
 	// DeleteCommands are shell commands that delete the matches. Only a cancel has them.
 	DeleteCommands []string `json:"delete_commands,omitempty"`
+	// Deletions are those of the key's schedule. Only a history has them.
+	Deletions []manage.Deletion `json:"deletions,omitempty"`
 	// NotChecked says why the schedules could not be searched. Matched is then 0.
 	NotChecked string `json:"not_checked,omitempty"`
 	// Warnings say why matches may be missing, or may have no runs.
@@ -51,6 +53,18 @@ func newSchedules(_ context.Context, found *manage.Found, err error) *Schedules 
 	}
 	return s
 }
+
+// newKeySchedules is newSchedules for a key's history.
+func newKeySchedules(ctx context.Context, found *manage.Found, err error) *Schedules {
+	s := newSchedules(ctx, found, err)
+	if err == nil {
+		s.Deletions = found.Deletions()
+	}
+	return s
+}
+
+// AnyEver reports whether a schedule matches, or is known to be deleted. s may be nil.
+func (s *Schedules) AnyEver() bool { return s.Any() || s != nil && len(s.Deletions) > 0 }
 
 // Schedule is one of Schedules.
 type Schedule struct {
@@ -90,9 +104,9 @@ func (s Schedule) PauseLabel() string {
 // Any reports whether a schedule matches. s may be nil.
 func (s *Schedules) Any() bool { return s != nil && s.Matched > 0 }
 
-// IsEmpty reports whether there is nothing to tell the user: no match, failure or warning. s may be nil.
+// IsEmpty reports whether there is nothing to tell the user: no match, deletion, failure or warning. s may be nil.
 func (s *Schedules) IsEmpty() bool {
-	return s == nil || s.Matched+len(s.Warnings) == 0 && s.NotChecked == ""
+	return s == nil || s.Matched+len(s.Deletions)+len(s.Warnings) == 0 && s.NotChecked == ""
 }
 
 // More counts the matches that are not in Sample.
@@ -103,8 +117,10 @@ func (s *Schedules) summary() string {
 	switch {
 	case s != nil && s.NotChecked != "":
 		return "schedules were not checked"
-	case !s.Any():
+	case !s.AnyEver():
 		return ""
+	case !s.Any():
+		return "its schedule was deleted"
 	case s.Matched > 1:
 		return "has " + human.Plural(s.Matched, "schedule")
 	case !s.Sample[0].NextRun.IsZero():

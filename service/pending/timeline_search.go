@@ -134,7 +134,7 @@ func (k *keySearch) searchSchedules(ctx context.Context, name []byte) {
 		return
 	}
 	k.schedules.Stop()
-	k.schedules = startSearch(ctx, k.config, k.snap.unlisted, Filter{Sources: k.query.Filter.Sources, Key: name}, newSchedules)
+	k.schedules = startSearch(ctx, k.config, k.snap.unlisted, Filter{Sources: k.query.Filter.Sources, Key: name}, newKeySchedules)
 }
 
 func (k *keySearch) read(ctx context.Context) error {
@@ -189,7 +189,7 @@ func (k *keySearch) timeline(events []Event, schedules *Schedules) *Timeline {
 func (k *keySearch) summary(t *Timeline) string {
 	seen := summarize(t.Events)
 	schedules := t.Schedules.summary()
-	if len(t.Events) == 0 && t.Schedules.Any() {
+	if len(t.Events) == 0 && t.Schedules.AnyEver() {
 		seen = ""
 	}
 	seen = join("; ", seen, schedules)
@@ -202,7 +202,7 @@ func (k *keySearch) summary(t *Timeline) string {
 			return unknownBecause(g) + "; in the rest: " + seen
 		}
 	}
-	if len(t.Events) == 0 && !t.Schedules.Any() && k.query.positioned == nil { // The hint has the key, which the mask may hide.
+	if len(t.Events) == 0 && !t.Schedules.AnyEver() && k.query.positioned == nil { // The hint has the key, which the mask may hide.
 		return join(". ", seen, notation.HexHint(k.query.Filter.Key), k.subject.numbers.hint())
 	}
 	return seen

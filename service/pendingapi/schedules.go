@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending/pendingfilter"
 	"delay-scheduler/service/pendingapi/pendingservice"
@@ -19,6 +20,20 @@ type scheduleRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// confirmedRequest may name the preview that the caller has seen.
+type confirmedRequest struct {
+	scheduleRequest
+
+	Digest *string `json:"digest,omitempty"`
+}
+
+type triggerRequest struct {
+	confirmedRequest
+
+	For   *string `json:"for,omitempty"`
+	Force bool    `json:"force,omitempty"`
+}
+
 type applyRequest struct {
 	scheduleRequest
 
@@ -28,11 +43,10 @@ type applyRequest struct {
 }
 
 type selectionRequest struct {
-	scheduleRequest
+	confirmedRequest
 
 	Topic  *string                       `json:"topic,omitempty"`
 	Filter pendingservice.ScheduleFilter `json:"filter"`
-	Digest *string                       `json:"digest,omitempty"`
 }
 
 func (s *Server) listSchedules(r *http.Request) (any, error) {
@@ -56,7 +70,7 @@ func (s *Server) showSchedule(r *http.Request) (any, error) {
 	if err := httpapi.NoQuery(r); err != nil {
 		return nil, err
 	}
-	return s.service.Schedule(r.Context(), s.caller(r), r.PathValue("topic"), r.PathValue("name"))
+	return s.service.ScheduleOverview(r.Context(), s.caller(r), r.PathValue("topic"), r.PathValue("name"))
 }
 
 func (s *Server) applySchedules(r *http.Request) (any, error) {
@@ -77,6 +91,42 @@ func (s *Server) scheduleAction(action string) func(*http.Request) (any, error) 
 	}
 }
 
+func (s *Server) deleteSchedule(r *http.Request) (any, error) {
+	var body confirmedRequest
+	if err := body.read(r, &body); err != nil {
+		return nil, err
+	}
+	var errs notation.FieldErrors
+	request := manage.Request{Action: manage.Delete, Name: r.PathValue("name"), Confirmed: given(&errs, "digest", body.Digest)}
+	if len(errs) > 0 {
+		return nil, httpapi.Invalid(errs.Join(nil))
+	}
+	return s.changeSchedules(r, &body.scheduleRequest, request)
+}
+
+func (s *Server) triggerSchedule(r *http.Request) (any, error) {
+	var body triggerRequest
+	if err := body.read(r, &body); err != nil {
+		return nil, err
+	}
+	var errs notation.FieldErrors
+	request := manage.Request{
+		Action: manage.Trigger, Name: r.PathValue("name"), Confirmed: given(&errs, "digest", body.Digest), For: given(&errs, "for", body.For), Force: body.Force,
+	}
+	if len(errs) > 0 {
+		return nil, httpapi.Invalid(errs.Join(nil))
+	}
+	return s.changeSchedules(r, &body.scheduleRequest, request)
+}
+
+// given returns an optional field. An empty one is an error, because it is probably a variable that the caller did not set.
+func given(errs *notation.FieldErrors, name string, value *string) string {
+	if value != nil && *value == "" {
+		errs.Add(name, errors.New("is empty: give a value, or omit it"))
+	}
+	return *cmp.Or(value, new(""))
+}
+
 // selectionAction changes the schedules that match a filter. Its answer lists the first maxSchedules changes.
 func (s *Server) selectionAction(action string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
@@ -85,13 +135,7 @@ func (s *Server) selectionAction(action string) func(*http.Request) (any, error)
 			return nil, err
 		}
 		selection, errs := body.Filter.Parse(pendingfilter.ServerPatterns)
-		given := func(name string, value *string) string {
-			if value != nil && *value == "" {
-				errs.Add(name, errors.New("is empty: give a value, or omit it"))
-			}
-			return *cmp.Or(value, new(""))
-		}
-		request := manage.Request{Action: action, Selection: &selection, Topic: given("topic", body.Topic), Confirmed: given("digest", body.Digest)}
+		request := manage.Request{Action: action, Selection: &selection, Topic: given(&errs, "topic", body.Topic), Confirmed: given(&errs, "digest", body.Digest)}
 		if len(errs) > 0 {
 			return nil, httpapi.Invalid(errs.Join(nil))
 		}

@@ -102,8 +102,8 @@ func (s *Server) routes() []httpapi.Route {
 		route(http.MethodGet, "/schedules/{topic}/{name}", s.showSchedule),
 		route(http.MethodPost, "/schedules/{topic}/{name}/pause", s.scheduleAction(manage.Pause)),
 		route(http.MethodPost, "/schedules/{topic}/{name}/resume", s.scheduleAction(manage.Resume)),
-		route(http.MethodPost, "/schedules/{topic}/{name}/trigger", s.scheduleAction(manage.Trigger)),
-		route(http.MethodPost, "/schedules/{topic}/{name}/delete", s.scheduleAction(manage.Delete)),
+		route(http.MethodPost, "/schedules/{topic}/{name}/trigger", s.triggerSchedule),
+		route(http.MethodPost, "/schedules/{topic}/{name}/delete", s.deleteSchedule),
 	}
 }
 

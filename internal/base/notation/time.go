@@ -14,6 +14,7 @@ type Time struct {
 	wall              time.Time // the date and time of day as written, stored as if in UTC
 	hasDate, hasClock bool
 	zone              *time.Location // nil: local
+	unit              time.Duration  // of the last part of the time of day
 }
 
 // Occurrence selects the day of a time without a date.
@@ -47,6 +48,14 @@ func ReadTime(s string) (t Time, ok bool) {
 		return t, false
 	}
 	t.wall = wall
+	switch {
+	case seconds == "":
+		t.unit = time.Minute
+	case len(seconds) == len(":00"):
+		t.unit = time.Second
+	default:
+		t.unit = time.Millisecond
+	}
 	if zone == "" {
 		return t, true
 	}
@@ -103,6 +112,16 @@ func (t Time) Resolve(now time.Time, which Occurrence) (time.Time, error) {
 		return time.Time{}, fmt.Errorf("a time with an offset, because daylight saving repeats it: write %s or %s", early.Format(time.RFC3339), late.Format(time.RFC3339))
 	}
 	return time.Time{}, fmt.Errorf("a time that exists, but daylight saving skips it: write %s or %s", early.Format(time.RFC3339), late.Format(time.RFC3339))
+}
+
+// End returns the end of the day, minute, second or millisecond that t names. start is the result of Resolve.
+func (t Time) End(start time.Time) time.Time {
+	if t.hasClock {
+		return start.Add(t.unit)
+	}
+	t.wall = t.wall.AddDate(0, 0, 1)
+	end, _ := t.Resolve(start, Today) // A date alone always resolves.
+	return end
 }
 
 // readings returns the two instants that a wall-clock time can mean in a zone. They are equal unless a change of the

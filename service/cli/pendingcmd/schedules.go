@@ -33,6 +33,13 @@ func printSchedules(w io.Writer, found *pending.Schedules) {
 	if found.NotChecked != "" {
 		fmt.Fprintln(w, terminal.Escape(notChecked+found.NotChecked))
 	}
+	for _, d := range found.Deletions {
+		by := "by a producer at " + terminal.Timestamp(d.At)
+		if d.Change != nil {
+			by = detail.Change(*d.Change)
+		}
+		fmt.Fprintln(w, terminal.Escape("Its schedule in "+d.Topic+" was deleted "+by))
+	}
 	for _, s := range found.Sample {
 		line := fmt.Sprintf("Schedule %s in %s", s.Name, s.Topic)
 		if s.Problem == "" {

@@ -159,7 +159,7 @@ func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQue
 
 // foundNothing reports whether a search saw neither a record nor a schedule, although it could read every source partition.
 func foundNothing(t *pending.Timeline) bool {
-	return len(t.Events) == 0 && !t.Schedules.Any() && !t.HasFailures()
+	return len(t.Events) == 0 && !t.Schedules.AnyEver() && !t.HasFailures()
 }
 
 // searchHistory reads a history, and publishes its progress for the given page.

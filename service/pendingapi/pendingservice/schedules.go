@@ -111,6 +111,17 @@ func (s *Service) Schedule(ctx context.Context, c Caller, topic, name string) (*
 	return call[*manage.Service, *manage.Detail]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}.run(ctx, s)
 }
 
+// ScheduleOverview returns one schedule with its triggers.
+func (s *Service) ScheduleOverview(ctx context.Context, c Caller, topic, name string) (*manage.Overview, error) {
+	if !c.Trusted {
+		return nil, errNames
+	}
+	use := func(ctx context.Context, service *manage.Service) (*manage.Overview, error) {
+		return service.Overview(ctx, topic, name)
+	}
+	return call[*manage.Service, *manage.Overview]{Caller: c, slots: s.scheduleReads, log: s.log, open: s.openSchedules, use: use}.run(ctx, s)
+}
+
 // ChangeSchedules plans a request and, unless it is a dry run, applies it.
 func (s *Service) ChangeSchedules(ctx context.Context, c Caller, r manage.Request, dryRun bool) (*manage.Plan, error) {
 	if !c.Trusted {

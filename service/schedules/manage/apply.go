@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"delay-scheduler/delay"
@@ -25,6 +26,9 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	if len(p.writes) == 0 {
 		return nil
 	}
+	if err := p.CheckForce(); err != nil {
+		return err
+	}
 	if err := s.checkUnchanged(ctx, p); err != nil {
 		return err
 	}
@@ -34,8 +38,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	var err error
 	switch r := &p.request; {
 	case r.Action == Trigger:
-		run := p.run(wall.Now().UnixMilli())
-		_, err = s.write(ctx, run.Topic, write{partition: -1, record: run})
+		err = s.sendTrigger(ctx, p)
 	case r.Action == Set, r.Action == Delete && r.Selection == nil: // These mean the name, whatever it holds.
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	default:
@@ -44,6 +47,14 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	p.Written = err == nil
 	p.countRemaining(wall.Now().UnixMilli()) // The user may have taken long to confirm.
 	return err
+}
+
+// CheckForce returns ErrConflict if the plan needs Request.Force, and lacks it.
+func (p *Plan) CheckForce() error {
+	if len(p.NeedsForce) == 0 || p.request.Force {
+		return nil
+	}
+	return conflictf("nothing was written: %s. To go ahead all the same, add --force (force in the API, a tick in the console)", strings.Join(p.NeedsForce, "; "))
 }
 
 // checkUnchanged returns ErrConflict if someone has changed one of the plan's schedules since the plan was made. It reads

@@ -50,6 +50,8 @@ type version struct {
 	selected  bool // its record matches the selector of load
 	first     *firstRun
 	from      int64 // spec.Outcome.From
+	// unchangedFrom is the offset of the first record that all later ones only repeat. It needs the whole records.
+	unchangedFrom int64
 }
 
 // period is one of a schedule's timing settings, with the time at which it took effect.
@@ -76,6 +78,7 @@ type topic struct {
 	stopped    bool // a wrong topic setting or a missing source prevents all runs
 	omitted    int  // the invalid schedules that were not kept
 	warnings   []string
+	deletions  []Deletion // only of a selector's keys
 }
 
 // load reads the schedules of a topic that sel selects, or all for nil. Only then is the use of the limits known. It keeps a schedule's
@@ -186,6 +189,10 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 			inForce.Headers = p.ledger.Repair(name, &o.Definition).Headers
 		}
 		v.record = clone(&inForce)
+	}
+	v.unchangedFrom = rec.Offset
+	if repeats(old.record, v.record) {
+		v.unchangedFrom = old.unchangedFrom
 	}
 	v.Value = nil
 	v.Headers = nil

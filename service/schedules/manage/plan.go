@@ -53,6 +53,10 @@ type Request struct {
 	Confirmed string
 	// Base, if set, is the Detail.Version from which the only form was filled in. Plan refuses a schedule with another version.
 	Base string
+	// For makes a Trigger send the planned run of that day, minute or instant, in the schedule's zone.
+	For string
+	// Force lets Apply write a plan that has NeedsForce.
+	Force bool
 }
 
 // Change is what happens to one schedule.
@@ -61,6 +65,8 @@ type Change struct {
 	Fields []string `json:"fields,omitempty"` // the fields that differ, if Action is "change"
 	// Schedule is the schedule after the change, or before it for a deletion.
 	Schedule Schedule `json:"schedule"`
+	// For is the scheduled time of the run that Request.For has selected.
+	For time.Time `json:"for,omitzero"`
 	// Remaining is set if the change comes too late for runs that jitter has delayed.
 	Remaining *Remaining `json:"remaining,omitempty"`
 	// Waiting counts the due runs that wait for a paused target, including a triggered one. The change does not stop them.
@@ -78,7 +84,9 @@ type Plan struct {
 	Unchanged int      `json:"unchanged"`
 	Written   bool     `json:"written"`
 	Warnings  []string `json:"warnings,omitempty"`
-	// Confirmation is the Digest of a plan for a selection.
+	// NeedsForce says why Apply refuses the plan without Request.Force.
+	NeedsForce []string `json:"needs_force,omitempty"`
+	// Confirmation is the Digest of a plan for a selection, a trigger or a deletion.
 	Confirmation string `json:"digest,omitempty"`
 	// Omitted counts the changes that the HTTP API has left out of Changes.
 	Omitted int `json:"omitted,omitempty"`
@@ -90,8 +98,9 @@ type Plan struct {
 	writes  []write
 	now     int64
 	parser  spec.Parser
-	warned  int                            // the number of warnings about single schedules
-	run     func(now int64) delay.Outgoing // builds the record of a manually triggered run; if set, Apply writes that instead of p.writes
+	warned  int        // the number of warnings about single schedules
+	trigger *trigger   // if set, Apply writes its run instead of p.writes
+	subject []*version // the schedule that a Trigger or a Delete names
 }
 
 // write is a record that Apply appends to the schedule topic.
@@ -142,7 +151,7 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 		}
 		err = s.planForms(p, definitions, exists)
 	default:
-		err = s.planAction(p, t.find(parseName(r.Name)))
+		err = s.planNamed(ctx, p)
 	}
 	p.countRemaining(p.now)
 	if err == nil {
@@ -300,6 +309,21 @@ func (p *Plan) remove(v *version) {
 	p.writes = append(p.writes, write{v.partition, out, v.record})
 }
 
+// planNamed plans an action on the schedule Request.Name.
+func (s *Service) planNamed(ctx context.Context, p *Plan) error {
+	r := &p.request
+	found := p.topic.find(parseName(r.Name))
+	err := s.planAction(p, found)
+	if err == nil && r.Action == Trigger && r.For != "" {
+		err = s.planFor(ctx, p)
+	}
+	if err == nil && (r.Action == Trigger || r.Action == Delete) {
+		p.subject = found
+		p.Confirmation = p.Digest()
+	}
+	return err
+}
+
 func (s *Service) planAction(p *Plan, found []*version) error {
 	action := p.request.Action
 	switch {
@@ -332,22 +356,6 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 			return invalidf("cannot %s the schedule %.100q: %w", action, s.printed(v), err)
 		}
 	}
-	return nil
-}
-
-func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) error {
-	source, read := s.config.ScheduleSource(p.Topic)
-	if !read {
-		return invalidf("no source reads %s, so the run would not be delivered: add it to sources", source)
-	}
-	p.run = func(now int64) delay.Outgoing {
-		if next, _ := found[0].timing.Next(now - 1); next == now {
-			now++ // Avoid a regular run's exact time, or consumers would take this run for a duplicate.
-		}
-		return audit.Write(d.Run(source, now, now, 0), p.entry(Trigger))
-	}
-	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns), triggered: found[0]})
-	p.writes = append(p.writes, write{found[0].partition, d.Record(p.Topic), found[0].record})
 	return nil
 }
 

@@ -25,7 +25,7 @@ type stream struct {
 	count      int                 // the names that are not deleted
 	bytes      int64               // an upper bound of their sizes
 
-	missedVersion, overLimit bool
+	missedVersion, overLimit, sawDeletion bool
 }
 
 type seenName struct {
@@ -98,6 +98,7 @@ func (st *stream) take(ctx context.Context, rec *delay.Record) error {
 	} else {
 		p.records++
 	}
+	st.noteDeletion(ctx, rec, follows)
 	return nil
 }
 
