@@ -32,7 +32,7 @@ type Progress struct {
 	Step *Step `json:"step,omitempty"`
 	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
-	// Gap is set if the runner began without a commit, although runs may have been written before.
+	// Gap is set if the runner began without a commit, although runs may have been written before, or if compaction may have removed runs.
 	Gap *Gap `json:"gap,omitempty"`
 	// Refusals lists the schedule records that were over a limit.
 	Refusals Refusals `json:"refused,omitzero"`
@@ -91,16 +91,23 @@ type Downtime struct {
 type Gap struct {
 	From int64 `json:"from,omitempty"`
 	To   int64 `json:"to"`
+	// Stop is set instead of From if the runner has continued from a commit with this time. Only the runs of versions that compaction
+	// has removed since are then missing.
+	Stop int64 `json:"stop,omitempty"`
 }
 
 // Describe says what happened and what to do, for the operator.
 func (g *Gap) Describe() string {
+	const advice = "see what the targets got, and send a run that is still needed with scheduler schedules trigger"
+	if g.Stop > 0 {
+		return "runs after " + time.UnixMilli(g.Stop).UTC().Format(time.RFC3339) + " may be missing for schedules that were written or deleted between then and " +
+			time.UnixMilli(g.To).Add(-CompactionLag).UTC().Format(time.RFC3339) + ", because no scheduler ran before Kafka compacted their records: " + advice
+	}
 	period := "up to " + time.UnixMilli(g.To).UTC().Format(time.RFC3339)
 	if g.From > 0 {
 		period = "after " + time.UnixMilli(g.From).UTC().Format(time.RFC3339) + " and " + period
 	}
-	return "runs " + period + " may be missing, because the group had no usable commit, and schedule-missed does not apply to them: " +
-		"see what the targets got, and send a run that is still needed with scheduler schedules trigger"
+	return "runs " + period + " may be missing, because the group had no usable commit, and schedule-missed does not apply to them: " + advice
 }
 
 // Encode returns the commit metadata.

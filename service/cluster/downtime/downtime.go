@@ -29,7 +29,7 @@ type Stop struct {
 	// Restorable is true if the checkpoints let every partition continue without a hold after its commit has expired.
 	Restorable        bool
 	ProgressRetention time.Duration
-	Schedules         bool
+	Schedules         bool // there are schedules, and not all their commits have a checkpoint
 
 	keptFor    time.Duration // offsets.retention.minutes; 0: unknown
 	keptForErr error         // why keptFor is only Kafka's default

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
 )
 
@@ -87,7 +88,7 @@ func (c *Checkpoints) writeIfDue(ctx context.Context) {
 
 // write stores the checkpoints. The caller holds mu.
 func (c *Checkpoints) write(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) {
-	err := c.append(ctx, all, timeout)
+	err := appendCheckpoints(ctx, c.member, c.member.config.Group.ID, all, timeout)
 	if err != nil && !c.failing && ctx.Err() == nil {
 		c.member.log.Warn("checkpoints cannot be written: if the commits expire or are reset, more records may be held", zap.Error(err))
 	}
@@ -135,11 +136,11 @@ func (c *Checkpoints) due(all []evidence.Checkpoint) bool {
 	return time.Since(c.writtenAt) >= interval
 }
 
-func (c *Checkpoints) append(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) error {
-	for _, value := range evidence.EncodeCheckpoints(c.member.config.Group.ID, all) {
+func appendCheckpoints(ctx context.Context, to offset.ProgressLog, group string, all []evidence.Checkpoint, timeout time.Duration) error {
+	for _, value := range evidence.EncodeCheckpoints(group, all) {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		// Without a source's name, the record goes to the first partition while that works. The search begins there.
-		_, err := c.member.AppendProgress(limited, "", 0, []byte("checkpoint-"+rand.Text()), value)
+		_, err := to.AppendProgress(limited, "", 0, []byte("checkpoint-"+rand.Text()), value)
 		cancel()
 		if err != nil {
 			return err

@@ -48,7 +48,7 @@ func putCheckpoint(rec *delay.Record, group string, at int64) {
 
 func newSearch(topic string) (*search, *evidence.Traces) {
 	traces := &evidence.Traces{}
-	return &search{config: config.Default(), wanted: map[Source]*evidence.Traces{{Topic: topic}: traces}, written: map[Source]int64{}}, traces
+	return &search{config: config.Default(), group: config.Default().Group.ID, wanted: map[Source]*evidence.Traces{{Topic: topic}: traces}, written: map[Source]int64{}}, traces
 }
 
 func TestSearchFindsLatestCheckpointInAnyPartition(t *testing.T) {

@@ -32,7 +32,7 @@ const (
 	scheduleGroupSuffix = "-schedules"
 )
 
-// otherCommit is another scheduler group's usable commit for the partition.
+// otherCommit is a usable commit for the partition from another scheduler group, or from a checkpoint.
 type otherCommit struct {
 	*spec.Progress
 
@@ -62,6 +62,15 @@ func (p *partition) gather(ctx context.Context, c kafkaio.Claim, now int64) (*ev
 	}
 	if e.other != nil {
 		p.completeOffsets(ctx, e.other.Progress, e.other.offset)
+	}
+	switch decideStart(e) {
+	case resumeOwn:
+		p.noteCompaction(ctx, own, c.Committed, now)
+	case resumeOther:
+		p.noteCompaction(ctx, e.other.Progress, e.other.offset, now)
+	case resumeCheckpoint:
+		p.noteCompaction(ctx, e.checkpoint.Progress, e.checkpoint.offset, now)
+	case beginNow, beginEarlier, beginWithGap:
 	}
 	return e, context.Cause(ctx)
 }
@@ -122,12 +131,17 @@ func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *o
 		progress, _ := spec.ReadProgress(commit.Metadata, p.topicID.String())
 		switch {
 		case progress == nil, !strings.HasSuffix(commit.Group, scheduleGroupSuffix):
-		case progress.Time > now+lead+p.config.Clock.MaxSkew.Milliseconds(): // A wrong clock's commit would stop all runs.
+		case p.isAhead(progress, now):
 		case furthest == nil || progress.Compare(furthest.Progress) > 0:
 			furthest = &otherCommit{Progress: progress, group: commit.Group, offset: commit.Offset}
 		}
 	}
 	return furthest
+}
+
+// isAhead reports whether a commit was written by a wrong clock. It would stop all runs.
+func (p *partition) isAhead(progress *spec.Progress, now int64) bool {
+	return progress.Time > now+lead+p.config.Clock.MaxSkew.Milliseconds()
 }
 
 // gatherRuns finds out when a run was last due, and when one was last written.
@@ -142,6 +156,12 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 	}
 	if len(h.versions) == 0 {
 		e.complete = true
+		return
+	}
+	if !e.foreign { // Whoever has set the commit by hand does not want the old one back.
+		p.gatherCheckpoint(ctx, e, h)
+	}
+	if e.checkpoint != nil {
 		return
 	}
 	e.lastDue = h.lastDue
@@ -235,9 +255,10 @@ func (p *partition) findRunningSince(ctx context.Context) int64 {
 
 // history summarises a schedule partition's log up to a time.
 type history struct {
-	versions map[uint64]version // the latest of each schedule, without a body, by the hash of its name
-	since    int64              // no schedule is older; 0 if compaction has removed the oldest
-	lastDue  int64
+	versions   map[uint64]version // the latest of each schedule, without a body, by the hash of its name
+	since      int64              // no schedule is older; 0 if compaction has removed the oldest
+	lastDue    int64
+	overflowed bool // versions lacks some schedules
 }
 
 func (p *partition) readHistory(ctx context.Context, now int64) (*history, error) {
@@ -259,9 +280,10 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 		h.noteRuns(old, min(rec.Timestamp, now))
 		if !known && len(h.versions) >= 2*p.limits.MaxCount {
 			h.lastDue = now // There is no room to follow this schedule, so it may have been due at any time.
+			h.overflowed = true
 			return
 		}
-		v := version{from: rec.Timestamp}
+		v := version{from: rec.Timestamp, offset: rec.Offset}
 		if _, timing, err := parser.Parse(rec); err == nil && rec.Value != nil {
 			v.timing = timing
 			if first := timing.FirstRunNear(rec.Timestamp); !known && first <= now {

@@ -44,17 +44,21 @@ type fixture struct {
 	denyRepairs atomic.Bool
 }
 
+func newFixture(t *testing.T, b testkafka.Broker, delivery string) *fixture {
+	f := &fixture{T: t, broker: b, name: testkafka.UniqueName(t), config: config.Default()}
+	c := f.config
+	c.Kafka.Brokers, c.Kafka.MetadataRefresh, c.Group.ID, c.Delivery = b.Addrs(), time.Second, f.name, delivery
+	c.Schedules.Topics = []string{f.name + "-schedule"}
+	return f
+}
+
 func eachDelivery(t *testing.T, test func(*fixture)) {
 	t.Parallel()
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		for _, delivery := range []string{"at-least-once", "exactly-once"} {
 			t.Run(delivery, func(t *testing.T) {
 				t.Parallel()
-				f := &fixture{T: t, broker: b, name: testkafka.UniqueName(t), config: config.Default()}
-				c := f.config
-				c.Kafka.Brokers, c.Kafka.MetadataRefresh, c.Group.ID, c.Delivery = b.Addrs(), time.Second, f.name, delivery
-				c.Schedules.Topics = []string{f.name + "-schedule"}
-				test(f)
+				test(newFixture(t, b, delivery))
 			})
 		}
 	})
