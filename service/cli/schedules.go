@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -234,91 +232,4 @@ func newSchedulesDelete() *cobra.Command {
 		}
 		return filter.request(manage.DeleteEnded, nil)
 	})
-}
-
-func newSchedulesSet() *cobra.Command {
-	var (
-		f       manage.Form
-		headers headerFlags
-		paused  bool
-	)
-	c := &cobra.Command{
-		Use:   "set NAME [VALUE]",
-		Short: "Create or replace a schedule",
-		Long: `Create a schedule, or replace all of it. Each run has NAME as its key and VALUE as its value.
-A paused schedule stays paused unless you pass --paused=false.`,
-		Example: `  scheduler schedules set report --target reports --cron @daily --zone Europe/Berlin -c scheduler.yaml
-  scheduler schedules set heartbeat ping --target health --every 30s --missed none -c scheduler.yaml
-  scheduler schedules set sub-4711 --target billing --every 1mo --start '2027-01-30 09:00' --zone Europe/Berlin -c scheduler.yaml`,
-		Args: command.Args(cobra.RangeArgs(1, 2)),
-	}
-	fs := c.Flags()
-	fs.StringVar(&f.Target, "target", "", "topic that gets the runs")
-	fs.StringVar(&f.Cron, "cron", "", `five fields in quotes, such as "30 2 * * MON-FRI"; six with seconds; or @daily and the like`)
-	fs.StringVar(&f.Every, "every", "", "interval instead of --cron: 1s or more, or months such as 1mo or 1y, which need --start and --zone")
-	fs.StringVar(&f.Zone, "zone", "", "IANA time zone of --cron, --start and --end (default, except for months: UTC)")
-	fs.StringVar(&f.Start, "start", "", `earliest run, such as "2026-12-24 10:00"; an interval counts from it`)
-	fs.StringVar(&f.End, "end", "", "latest run; a date alone means 00:00")
-	fs.StringVar(&f.Missed, "missed", "", "runs to send after downtime: latest, all or none (default: latest)")
-	fs.StringVar(&f.Jitter, "jitter", "", "delay each run by up to this much")
-	fs.BoolVar(&paused, "paused", false, "store the schedule paused")
-	headers.add(c)
-	return newScheduleChange(c, func(args []string) (r manage.Request, err error) {
-		f.Name = args[0]
-		if len(args) > 1 {
-			f.Value = args[1]
-		}
-		if fs.Changed("paused") {
-			f.Paused = &paused
-		}
-		f.RawHeaders, err = headers.parse(c)
-		return manage.Request{Action: manage.Set, Forms: []*manage.Form{&f}}, err
-	})
-}
-
-func newSchedulesApply() *cobra.Command {
-	r := manage.Request{Action: manage.Set}
-	path := ""
-	c := &cobra.Command{
-		Use:   "apply -f FILE",
-		Short: "Make a topic's schedules match a file",
-		Long: `Create and change the schedules of a YAML or JSON file. Nothing is written if one of them is invalid,
-and nothing if they all match. A paused schedule stays paused unless the file has paused: false.
-
-  topic: orders-schedule
-  schedules:
-    - {name: report, target: reports, cron: "30 2 * * MON-FRI", zone: Europe/Berlin, value: daily}`,
-		Example: "  scheduler schedules apply -f schedules.yaml --prune -c scheduler.yaml",
-		Args:    command.Args(cobra.NoArgs),
-	}
-	c.Flags().StringVarP(&path, "file", "f", "", "file of schedules; - is standard input")
-	c.Flags().BoolVar(&r.Prune, "prune", false, "delete every other schedule of the topic, whoever wrote it")
-	c.Flags().BoolVar(&r.AllowEmpty, "allow-empty", false, "accept a file without schedules; with --prune it deletes them all")
-	return newScheduleChange(c, func([]string) (manage.Request, error) {
-		file, err := readSchedules(c.InOrStdin(), path)
-		if err == nil {
-			r.Topic = file.Topic
-			r.Forms = file.Schedules
-		}
-		return r, err
-	})
-}
-
-func readSchedules(in io.Reader, path string) (*manage.File, error) {
-	if path == "" {
-		return nil, errors.New("name the file of schedules with -f")
-	}
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close() //nolint:errcheck // it is only read
-		in = f
-	}
-	file, err := manage.ReadFile(in)
-	if err != nil {
-		return nil, command.Usagef("read %s: %w", path, err)
-	}
-	return file, nil
 }

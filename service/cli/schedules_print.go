@@ -107,6 +107,7 @@ func printSchedule(w io.Writer, s *manage.Schedule, triggers manage.Triggers) er
 		{"end", runTime(s.End)},
 		{"jitter", s.Jitter},
 		{"missed", s.Missed},
+		{"file", s.File},
 		{"last run", cmp.Or(lastRun(s), "none")},
 		{"skipped runs", human.Count(s.Skipped)},
 	}
@@ -148,6 +149,9 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 			line += "; changed: " + strings.Join(c.Fields, ", ")
 		}
 		fmt.Fprintln(w, terminal.Escape(line))
+		for _, d := range c.Differences {
+			fmt.Fprintln(w, " ", terminal.Escape(d.String()))
+		}
 		if s.Words != "" {
 			fmt.Fprintln(w, " ", s.Words)
 		}
@@ -172,6 +176,9 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 	}
 	for _, why := range p.NeedsForce {
 		fmt.Fprintln(w, terminal.Escape("needs --force: "+why))
+	}
+	for _, left := range p.Left {
+		fmt.Fprintln(w, "the prune leaves", terminal.Escape(left))
 	}
 	fmt.Fprintf(w, "%s: %s, %s unchanged\n", p.Topic, human.Plural(len(p.Changes), "change"), human.Count(p.Unchanged))
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -59,7 +60,12 @@ func TestScheduleCommandsPreviewAndWriteOnlyIfConfirmed(t *testing.T) {
 	shown := testcli.RequireOK(t, run("show", "report")).Stdout
 	require.Contains(t, shown, "by ann")
 	testcli.RequirePrintable(t, shown)
-	require.Contains(t, run("apply", "-f", empty, "--prune", "--allow-empty", "-y").Stdout, "delete report")
+	require.Contains(t, run("set", "report", "--header", "a=1", "--header", "b=2", "--start", "", "-y").Stdout, "CET -> (none)")
+	require.Contains(t, run("set", "report", "--remove-header", "a", "-y").Stdout, "headers: a=1 -> (none)")
+	require.Contains(t, run("set", "report", "--header", "", "--header", "c=3", "-y").Stdout, "headers: b=2 -> c=3")
+	require.Contains(t, run("apply", "-f", empty, "--prune", "--allow-empty", "-y").Stdout, "the prune leaves 1 schedule from the file s.yaml: report")
+	require.NoError(t, os.WriteFile(file, nil, 0o600))
+	require.Contains(t, run("apply", "-f", file, "--prune", "--allow-empty", "-y").Stdout, "delete report")
 	require.Equal(t, "no schedules\n", run("list").Stdout)
 }
 

@@ -38,6 +38,8 @@ type applyRequest struct {
 	scheduleRequest
 
 	Schedules  []*manage.Form `json:"schedules"`
+	File       string         `json:"file,omitempty"`
+	Force      bool           `json:"force,omitempty"`
 	Prune      bool           `json:"prune,omitempty"`
 	AllowEmpty bool           `json:"allow_empty,omitempty"`
 }
@@ -78,7 +80,9 @@ func (s *Server) applySchedules(r *http.Request) (any, error) {
 	if err := body.read(r, &body); err != nil {
 		return nil, err
 	}
-	return s.changeSchedules(r, &body.scheduleRequest, manage.Request{Action: manage.Set, Forms: body.Schedules, Prune: body.Prune, AllowEmpty: body.AllowEmpty})
+	return s.changeSchedules(r, &body.scheduleRequest, manage.Request{
+		Action: manage.Set, Forms: body.Schedules, File: cmp.Or(body.File, manage.Unnamed), Prune: body.Prune, AllowEmpty: body.AllowEmpty, Force: body.Force,
+	})
 }
 
 func (s *Server) scheduleAction(action string) func(*http.Request) (any, error) {

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -27,6 +28,10 @@ func TestScheduleEndpointsAnswerAsOpenAPISpecDescribes(t *testing.T) {
 	server := apitest.Described(t, apitest.Load(t, api.OpenAPI(), base),
 		New(pendingservice.New(c, zap.NewNop()), Options{Admits: func(*http.Request) bool { return true }}, zap.NewNop()))
 	const topic, one, by = "/orders-schedule", "/orders-schedule/a%2Fb", `{"by":"ann"}`
+	daily := func(start time.Time, more string) string {
+		return `{"by":"ann","file":"jobs",` + more + `"schedules":[{"name":"day","target":"other","every":"24h","start":"` + start.Format(time.RFC3339) + `"}]}`
+	}
+	soon := time.Now().Add(time.Hour)
 	for _, step := range []struct {
 		role       httpapi.Role
 		path, body string
@@ -35,6 +40,11 @@ func TestScheduleEndpointsAnswerAsOpenAPISpecDescribes(t *testing.T) {
 	}{
 		{httpapi.Operator, topic, `{"by":"ann","schedules":[{"name":"a/b","target":"orders","every":"1h"}]}`, 200, `"written": true`},
 		{httpapi.Operator, topic, `{"by":"ann","schedules":[],"prune":true}`, 400, "allow_empty"},
+		{httpapi.Operator, topic, daily(time.Now(), ""), 200, `"file": "jobs"`},
+		{httpapi.Operator, topic, daily(soon, `"dry_run":true,`), 200, `"needs_force"`},
+		{httpapi.Operator, topic, daily(soon, ""), 409, "last run was due"},
+		{httpapi.Operator, topic, daily(soon, `"force":true,"prune":true,`), 200, `"left"`},
+		{httpapi.Operator, topic, `{"by":"ann","file":"jobs","schedules":[],"prune":true,"allow_empty":true}`, 200, `"action": "delete"`},
 		{httpapi.Viewer, one + "/delete", by, 403, "read_only"},
 		{httpapi.Operator, one + "/delete", `{"by":"ann","dry_run":true}`, 200, `"written": false`},
 		{httpapi.Operator, one + "/pause", by, 200, `"paused"`},

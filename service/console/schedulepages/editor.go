@@ -37,7 +37,7 @@ func editorRoutes(service Service) []web.Route {
 	}
 	apply := editor{
 		service: service, route: applyRoute, title: "Apply YAML", template: editorTemplate("apply"), request: fileRequest,
-		fields: []string{"topic", "reason", "yaml", "prune", "allow_empty"},
+		fields: []string{"topic", "reason", "yaml", "file", "prune", "allow_empty"},
 	}
 	return []web.Route{{Name: setRoute, Get: set.open, Post: set.submit}, {Name: applyRoute, Get: apply.open, Post: apply.submit}}
 }
@@ -57,15 +57,18 @@ type editorView struct {
 // preview is what a page shows of a plan. It does not keep the plan, which holds the whole topic, because web.Handler
 // remembers the responses to posts.
 type preview struct {
-	Topic, Digest       string
-	Changes             []manage.Change
-	Counts              map[string]int // by action
-	Unchanged, Unlisted int
-	Warnings            []string
+	Topic, Digest              string
+	Changes                    []manage.Change
+	Counts                     map[string]int // by action
+	Unchanged, Unlisted        int
+	Warnings, Left, NeedsForce []string
 }
 
 func previewOf(plan *manage.Plan) *preview {
-	p := &preview{Topic: plan.Topic, Digest: plan.Digest(), Counts: map[string]int{}, Unchanged: plan.Unchanged, Warnings: plan.Warnings}
+	p := &preview{
+		Topic: plan.Topic, Digest: plan.Digest(), Counts: map[string]int{}, Unchanged: plan.Unchanged,
+		Warnings: plan.Warnings, Left: plan.Left, NeedsForce: plan.NeedsForce,
+	}
 	for _, c := range plan.Changes {
 		p.Counts[c.Action]++
 		if p.Counts[c.Action] <= maxPreviewed {
@@ -121,6 +124,7 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 	request.By = r.Viewer.Name
 	request.Reason = in.trimmed("reason")
 	request.Confirmed = r.PostForm.Get("digest")
+	request.Force = r.PostForm.Get("force") != ""
 	if step == "write" && request.Confirmed != "" {
 		plan, err := e.service.ChangeSchedules(r.Context(), caller(r), request, false)
 		if err == nil {
@@ -137,6 +141,9 @@ func (e editor) submit(r *web.Request) (web.Response, error) {
 		return e.failed(v, err), nil
 	}
 	v.Preview = previewOf(plan)
+	if v.Problem != "" && v.Preview.Digest == request.Confirmed && plan.CheckForce() != nil {
+		v.Problem = `check the last run below. If the next one is intended, select "Run again that soon".`
+	}
 	return e.page(status, v), nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -44,7 +45,13 @@ func newFixture(t *testing.T, mask ...string) fixture {
 
 // set writes schedules as another user. It returns no changes if they were already stored exactly so.
 func (f fixture) set(forms ...*manage.Form) []manage.Change {
-	plan, err := f.service.ChangeSchedules(f.t.Context(), pendingservice.Caller{Trusted: true}, manage.Request{Action: manage.Set, By: "ann", Forms: forms}, false)
+	return f.apply("", forms...)
+}
+
+// apply is set for the schedules of a file.
+func (f fixture) apply(file string, forms ...*manage.Form) []manage.Change {
+	request := manage.Request{Action: manage.Set, By: "ann", File: file, Forms: forms}
+	plan, err := f.service.ChangeSchedules(f.t.Context(), pendingservice.Caller{Trusted: true}, request, false)
 	require.NoError(f.t, err)
 	return plan.Changes
 }
@@ -141,7 +148,8 @@ func TestMaskedContentIsKeptOrReplacedButNotShown(t *testing.T) {
 	stored.Value = "new"
 	require.Empty(t, f.set(stored))
 
-	f.confirm(f.send(f.Get(applyRoute), "prune", "1", "allow_empty", "1"))
+	f.apply("jobs", stored)
+	f.confirm(f.send(f.Get(applyRoute), "file", "jobs", "prune", "1", "allow_empty", "1"))
 	require.Contains(t, f.send(form).Text(), "no longer exists")
 }
 
@@ -149,12 +157,14 @@ const oneSchedule = "schedules:\n- name: a\n  target: orders\n  every: 1h\n  val
 
 func TestOutdatedPreviewWritesNothing(t *testing.T) {
 	f := newFixture(t)
-	f.set(hourly("b", ""))
-	ask := f.send(f.Get(applyRoute), "yaml", oneSchedule, "prune", "1")
+	f.set(hourly("other", ""))
+	f.apply("jobs", hourly("b", ""))
+	ask := f.send(f.Get(applyRoute), "yaml", oneSchedule, "file", "jobs", "prune", "1")
+	require.Contains(t, ask.Text(), "The prune leaves 1 schedule from an operator")
 	require.Contains(t, ask.Text(), "1 to create, 0 to change, 1 to delete")
 	require.Equal(t, http.StatusConflict, f.send(ask, "step", "write", "yaml", oneSchedule+"    z\n").Status)
 	for _, other := range []*manage.Form{hourly("c", ""), hourly("b", "changed"), hourly("a", "created"), hourly("a", "changed")} {
-		f.set(other)
+		f.apply("jobs", other)
 		ask = f.confirm(ask)
 		require.Equal(t, http.StatusConflict, ask.Status)
 		require.Contains(t, ask.Text(), "Save and delete 2 schedules")
@@ -165,14 +175,28 @@ func TestOutdatedPreviewWritesNothing(t *testing.T) {
 	require.Contains(t, f.send(f.Get(applyRoute), "yaml", oneSchedule).Text(), "nothing to write, 1 unchanged")
 }
 
+func TestSecondRunInOnePeriodNeedsATick(t *testing.T) {
+	f := newFixture(t)
+	ran := time.Now().UTC()
+	f.set(&manage.Form{Name: "a", Target: "orders", Every: "1mo", Zone: "UTC", Start: ran.Format(time.DateTime)})
+	ask := f.send(f.Get(setRoute+"?name=a"), "start", ran.Add(time.Hour).Format(time.DateTime))
+	require.Contains(t, ask.Text(), "last run was due on "+ran.Format("Mon 2006-01-02 15:04:05"))
+	require.Contains(t, ask.Text(), "UTC -> "+ran.Add(time.Hour).Format("Mon 2006-01-02 15:04:05"))
+
+	refused := f.confirm(ask)
+	require.Equal(t, http.StatusConflict, refused.Status)
+	require.Contains(t, refused.Text(), `select "Run again that soon"`)
+	require.Contains(t, f.send(refused, "step", "write", "force", "1").Text(), "a is saved")
+}
+
 func TestLongPreviewCountsUnlistedChanges(t *testing.T) {
 	f := newFixture(t)
 	var forms []*manage.Form
 	for i := range maxPreviewed + 2 {
 		forms = append(forms, hourly(fmt.Sprint("old-", i), ""))
 	}
-	f.set(forms...)
-	text := f.send(f.Get(applyRoute), "yaml", oneSchedule, "prune", "1").Text()
+	f.apply("jobs", forms...)
+	text := f.send(f.Get(applyRoute), "yaml", oneSchedule, "file", "jobs", "prune", "1").Text()
 	for _, want := range []string{"create a", "Not listed: 2 more changes", "Save and delete 202 schedules"} {
 		require.Contains(t, text, want)
 	}

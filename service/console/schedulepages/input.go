@@ -102,7 +102,7 @@ func readHeaders(text, padded string) (headers []delay.Header, _ error) {
 
 // fileRequest reads the form for pasted YAML.
 func fileRequest(in input) (manage.Request, error) {
-	r := manage.Request{Topic: in.trimmed("topic"), Prune: in["prune"] != "", AllowEmpty: in["allow_empty"] != ""}
+	r := manage.Request{Topic: in.trimmed("topic"), File: cmp.Or(in.trimmed("file"), manage.Unnamed), Prune: in["prune"] != "", AllowEmpty: in["allow_empty"] != ""}
 	file, err := manage.ReadFile(strings.NewReader(in["yaml"]))
 	switch {
 	case err != nil:

@@ -26,10 +26,11 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	if len(p.writes) == 0 {
 		return nil
 	}
-	if err := p.CheckForce(); err != nil {
+	if err := s.checkUnchanged(ctx, p); err != nil {
 		return err
 	}
-	if err := s.checkUnchanged(ctx, p); err != nil {
+	p.checkRetimings(wall.Now().UnixMilli()) // A run may have fallen due since the plan.
+	if err := p.CheckForce(); err != nil {
 		return err
 	}
 	if err := p.checkFirstRuns(wall.Now()); err != nil {
@@ -39,7 +40,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 	switch r := &p.request; {
 	case r.Action == Trigger:
 		err = s.sendTrigger(ctx, p)
-	case r.Action == Set, r.Action == Delete && r.Selection == nil: // These mean the name, whatever it holds.
+	case r.Action == Delete && r.Selection == nil: // This means the name, whatever it holds.
 		_, err = s.write(ctx, p.Topic, p.writes...)
 	default:
 		err = s.rewrite(ctx, p)

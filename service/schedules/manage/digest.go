@@ -20,6 +20,9 @@ func (p *Plan) Digest() string {
 	if p.request.Selection != nil {
 		text = fmt.Appendln(text, p.request.Action)
 	}
+	if p.request.File != "" {
+		text = fmt.Appendf(text, "%q\n", p.request.File)
+	}
 	for _, f := range p.request.Forms {
 		d, _ := f.definition() // Ignore the error: Plan has validated the form.
 		out := d.Record(p.Topic)

@@ -49,6 +49,7 @@ type Schedule struct {
 	End     time.Time `json:"end,omitzero"`
 	Missed  string    `json:"missed"`
 	Jitter  string    `json:"jitter,omitempty"`
+	File    string    `json:"file,omitempty"` // the applied file whose prune would delete it
 	// LastRun and NextRuns are the scheduled times, without jitter, in the schedule's zone.
 	LastRun  time.Time   `json:"last_run,omitzero"`
 	NextRuns []time.Time `json:"next_runs,omitempty"`
@@ -309,6 +310,9 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	d := Schedule{
 		Topic: t.name, Name: s.printed(v), Partition: v.partition, State: v.state(now), Target: v.Target, Cron: v.Cron, Every: interval(&v.Definition),
 		Zone: cmp.Or(v.Zone, "UTC"), Start: at(v.Start), End: at(v.End), Missed: string(cmp.Or(v.Missed, v.timing.Missed())), Jitter: duration(v.Jitter),
+	}
+	if v.file.Name != "" {
+		d.File = s.fileName(v.file)
 	}
 	for _, other := range found[1:] {
 		d.AlsoIn = append(d.AlsoIn, other.partition)

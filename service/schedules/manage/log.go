@@ -49,6 +49,7 @@ type version struct {
 	forgotten bool
 	selected  bool // its record matches the selector of load
 	first     *firstRun
+	file      spec.File
 	from      int64 // spec.Outcome.From
 	// unchangedFrom is the offset of the first record that all later ones only repeat. It needs the whole records.
 	unchangedFrom int64
@@ -64,6 +65,7 @@ type partition struct {
 	index    int32
 	versions map[string]*version
 	ledger   *spec.Ledger
+	lastRuns map[string]pastRun     // of replaced and deleted versions that were kept whole; nil unless the whole topic is loaded
 	whole    func(name string) bool // whether to keep a schedule's whole record
 	records  int64                  // the number applied
 	end      int64
@@ -117,6 +119,7 @@ func keepAll(string) bool { return true }
 
 func (s *Service) loadAll(ctx context.Context, t *topic, p *partition, from int64) error {
 	s.reset(t, p)
+	p.lastRuns = map[string]pastRun{}
 	return s.read(ctx, t.name, p.index, from, p.end, func(rec *delay.Record) {
 		v := s.applyMasked(p, rec)
 		if v != nil && v.problem != nil && !p.whole(v.Name) && len(p.versions) > s.limits.MaxCount+minInvalid {
@@ -175,13 +178,18 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	if o.Ignored {
 		return nil, problem
 	}
+	if p.lastRuns != nil && p.whole(name) && !o.Timing.Equal(old.timing) {
+		if last := later(p.lastRuns[name], old.lastDue(rec.Timestamp)); last.at != 0 {
+			p.lastRuns[name] = last
+		}
+	}
 	if rec.Value == nil {
 		delete(p.versions, name)
 		return nil, nil
 	}
 	v := &version{
 		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From,
-		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first,
+		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first, file: p.ledger.File(name),
 	}
 	if p.whole(name) {
 		inForce := *rec

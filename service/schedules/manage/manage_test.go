@@ -152,17 +152,18 @@ func TestSavingPausedScheduleAgainKeepsItPaused(t *testing.T) {
 	require.Equal(t, "incident", f.show("a").Changes[1].Reason)
 
 	r := set("a")
-	r.Prune, r.Forms[0].Paused = true, new(false)
-	require.Equal(t, []string{"paused"}, f.must(r).Changes[1].Fields)
-	require.Equal(t, map[string]int{"active": 1}, f.list(Query{}).States)
+	r.Forms[0].Paused = new(false)
+	require.Equal(t, []string{"paused"}, f.must(r).Changes[0].Fields)
+	require.Equal(t, map[string]int{"active": 2}, f.list(Query{}).States)
 }
 
 func TestInvalidScheduleChangeWritesNoRecord(t *testing.T) {
 	f := setUp(t, 1, func(c *config.Config) { c.Schedules.MaxCount = 2 })
-	f.produce(record("kept", ""))
+	f.must(prune("s", "kept"))
 	f.beforeWrite = func() { t.Error("it wrote") }
 	for want, change := range map[string]func(*Request){
 		"--allow-empty":       func(r *Request) { r.Forms = nil },
+		"at most 255":         func(r *Request) { r.File = strings.Repeat("x", 256) },
 		"used twice":          func(r *Request) { r.Forms[1].Name = "a" },
 		"number 2":            func(r *Request) { r.Forms[1] = nil },
 		"typographic":         func(r *Request) { r.Forms[1].Name = "“b”" },
@@ -173,8 +174,8 @@ func TestInvalidScheduleChangeWritesNoRecord(t *testing.T) {
 		"schedules.max_count": func(r *Request) { r.Prune = false },
 		"max.message.bytes":   func(r *Request) { r.Forms[1].Value = strings.Repeat("x", 2<<20) },
 	} {
-		r := set("a", "b")
-		r.Prune = true
+		r := prune("s", "a b")
+		r.AllowEmpty = false
 		change(&r)
 		_, err := f.do(r)
 		require.ErrorIs(t, err, ErrInvalid, want)

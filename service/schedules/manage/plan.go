@@ -1,12 +1,10 @@
 package manage
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"delay-scheduler/delay"
@@ -46,7 +44,11 @@ type Request struct {
 	Selection *Selection
 	// MaxSelected, if positive, is the most schedules that Selection may match.
 	MaxSelected int
-	// Prune makes Set delete the topic's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
+	// Edit, if set, makes Set keep what its only form does not name. Otherwise each form replaces its schedule.
+	Edit *Edit
+	// File, if set, is the name with which Set marks the schedules. Place, if set, is that file's host and path.
+	File, Place string
+	// Prune makes Set delete the file's schedules that are not in Forms. AllowEmpty permits a Set with no Forms.
 	Prune, AllowEmpty bool
 	By, Reason        string
 	// Confirmed, if set, is the Plan.Digest of the preview that the user confirmed. Apply refuses any other plan.
@@ -63,6 +65,8 @@ type Request struct {
 type Change struct {
 	Action string   `json:"action"`           // "create" or "change" for Set; otherwise Request.Action
 	Fields []string `json:"fields,omitempty"` // the fields that differ, if Action is "change"
+	// Differences has the old and new values of Fields.
+	Differences []Difference `json:"differences,omitempty"`
 	// Schedule is the schedule after the change, or before it for a deletion.
 	Schedule Schedule `json:"schedule"`
 	// For is the scheduled time of the run that Request.For has selected.
@@ -74,6 +78,7 @@ type Change struct {
 
 	replaced            []*version
 	triggered           *version
+	retiming            *retiming
 	keepsProducersPause bool
 }
 
@@ -84,6 +89,8 @@ type Plan struct {
 	Unchanged int      `json:"unchanged"`
 	Written   bool     `json:"written"`
 	Warnings  []string `json:"warnings,omitempty"`
+	// Left describes the schedules that a prune does not delete, by who wrote them.
+	Left []string `json:"left,omitempty"`
 	// NeedsForce says why Apply refuses the plan without Request.Force.
 	NeedsForce []string `json:"needs_force,omitempty"`
 	// Confirmation is the Digest of a plan for a selection, a trigger or a deletion.
@@ -96,6 +103,7 @@ type Plan struct {
 	request Request
 	topic   *topic
 	writes  []write
+	file    spec.File // the mark of Request.File
 	now     int64
 	parser  spec.Parser
 	warned  int        // the number of warnings about single schedules
@@ -115,6 +123,9 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if err := audit.Check(r.By, r.Reason); err != nil {
 		return nil, invalidf("%w", err)
 	}
+	if r.Prune {
+		r.File = cmp.Or(r.File, Unnamed)
+	}
 	definitions, wanted, err := r.validate()
 	if err != nil {
 		return nil, err
@@ -132,6 +143,11 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Edit != nil {
+		if definitions, err = r.completeEdit(t); err != nil {
+			return nil, err
+		}
+	}
 	if r.Base != "" && len(definitions) == 1 {
 		if current := versionOf(t.find(definitions[0].Name)); current != r.Base {
 			return nil, &OutdatedError{Current: current}
@@ -144,12 +160,14 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	case r.Action == DeleteEnded:
 		s.planDeleteEnded(p)
 	case r.Action == Set:
-		for _, name := range t.names() { // Plan deletions first: they make room under schedules.max_count and max_bytes.
-			if r.Prune && !wanted[name] {
-				s.planDelete(p, t.find(name))
-			}
+		if r.File != "" {
+			p.file = p.identifyFile(wanted)
+		}
+		if r.Prune { // Plan deletions first: they make room under schedules.max_count and max_bytes.
+			s.planPrune(p, wanted)
 		}
 		err = s.planForms(p, definitions, exists)
+		p.checkRetimings(p.now)
 	default:
 		err = s.planNamed(ctx, p)
 	}
@@ -167,6 +185,12 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 func (r *Request) validate() (definitions []spec.Definition, wanted map[string]bool, _ error) {
 	if r.Action != Set {
 		return nil, map[string]bool{parseName(r.Name): true}, nil
+	}
+	if r.Edit != nil { // Its form is validated once it is complete.
+		return nil, map[string]bool{parseName(r.Forms[0].Name): true}, nil
+	}
+	if err := r.checkFile(); err != nil {
+		return nil, nil, err
 	}
 	if len(r.Forms) == 0 && !r.AllowEmpty {
 		return nil, nil, invalidf("there are no schedules to apply: if that is intended, use scheduler schedules apply --allow-empty (allow_empty in the API)")
@@ -239,7 +263,9 @@ func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 	change := Change{Action: create}
 	if found != nil {
 		old = found[0]
-		change = Change{Action: "change", Fields: differences(found[0].record, recordOf(out)), replaced: found}
+		next := recordOf(spec.WithFile(out, p.fileAfter(old)))
+		change = Change{Action: "change", Fields: differences(old.record, next), replaced: found}
+		change.Differences = s.showDifferences(p, change.Fields, old.record, next)
 		for _, other := range found[1:] {
 			p.remove(other)
 			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
@@ -265,7 +291,7 @@ func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 // invalid or over a limit.
 func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
 	size := recordOverhead + len(out.Key) + len(out.Value)
-	out = p.sign(out, old.record)
+	out = spec.WithFile(p.sign(out, old.record), p.fileAfter(old))
 	if change.keepsProducersPause {
 		out = spec.KeepProducersPause(out)
 	}
@@ -275,11 +301,15 @@ func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Ou
 	if limit := p.topic.maxRecord; limit > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
 	}
+	earlier := p.topic.partitions[old.partition].lastRuns[string(out.Key)]
 	v, problem := p.simulate(old.partition, out)
 	if problem != nil {
 		return problem
 	}
 	v.forgotten = v.forgotten && old.record != nil // A new schedule has had no run.
+	if p.request.Action == Set && !v.timing.Equal(old.timing) {
+		change.retiming = &retiming{earlier, old, v}
+	}
 	change.Schedule = s.describe(p.topic, []*version{v}, p.now, shownRuns)
 	p.Changes = append(p.Changes, change)
 	p.writes = append(p.writes, write{old.partition, out, old.record})
@@ -371,36 +401,4 @@ func (p *Plan) sign(out delay.Outgoing, base *delay.Record) delay.Outgoing {
 
 func recordOf(out delay.Outgoing) *delay.Record {
 	return &delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}
-}
-
-// differences returns the names of the fields in which two records of a schedule differ. A nil record counts as a tombstone.
-func differences(a, b *delay.Record) (fields []string) {
-	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
-		return nil
-	} else if gone(a) || gone(b) {
-		return []string{"existence"}
-	}
-	var parser spec.Parser
-	x, _, xErr := parser.Parse(a)
-	y, _, yErr := parser.Parse(b)
-	add := func(field string, same bool) {
-		if !same {
-			fields = append(fields, field)
-		}
-	}
-	add("validity", fmt.Sprint(xErr) == fmt.Sprint(yErr))
-	add("target", x.Target == y.Target)
-	add("cron", x.Cron == y.Cron)
-	add("every", x.Every == y.Every && x.Months == y.Months)
-	add("zone", x.Zone == y.Zone)
-	add("start", x.Start == y.Start)
-	add("end", x.End == y.End)
-	add("missed", x.Missed == y.Missed)
-	add("jitter", x.Jitter == y.Jitter)
-	add("paused", x.Paused == y.Paused)
-	add("value", bytes.Equal(x.Value, y.Value))
-	add("headers", slices.EqualFunc(x.Headers, y.Headers, func(g, h delay.Header) bool {
-		return bytes.Equal(g.Key, h.Key) && bytes.Equal(g.Value, h.Value) && (g.Value == nil) == (h.Value == nil)
-	}))
-	return fields
 }

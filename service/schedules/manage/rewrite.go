@@ -73,8 +73,11 @@ func (s *Service) rewrite(ctx context.Context, p *Plan) error {
 }
 
 func (p *Plan) entryAction() string {
-	if p.request.Action == DeleteEnded {
+	switch p.request.Action {
+	case DeleteEnded:
 		return Delete
+	case Set:
+		return "change"
 	}
 	return p.request.Action
 }
