@@ -184,7 +184,7 @@ func (o *originals) restore(ctx context.Context, rec *delay.Record) (_ *delay.Re
 
 func (o *originals) follow(ctx context.Context, p *pointer) (out delay.Outgoing, why string, _ error) {
 	if o.opts.IsSchedules != nil && o.opts.IsSchedules(p.Pointer.Topic) {
-		return out, "it is a schedule: correct it, and send a missed run with scheduler schedules trigger", nil
+		return out, "it is a schedule: correct it, and send a missed run with scheduler schedules trigger NAME --for TIME", nil
 	}
 	build := o.opts.maker(p, o.dlq)
 	if build == nil {

@@ -29,6 +29,17 @@ func TestSchedulesAreManagedInTheConsole(t *testing.T) {
 	b.follow(button("^Pause schedule$"))
 	b.see("sales-report is paused", "year end")
 
+	b.errors.expect("status of 400 .*/schedule-change")
+	b.follow(link("^Trigger$"))
+	b.fill(field("^Planned run$"), "2026-01-05 03:00")
+	b.follow(button("^Preview$"))
+	b.see("the schedule has no run at")
+	b.audit("schedule-trigger")
+	b.fill(field("^Planned run$"), "")
+	b.follow(button("^Trigger schedule$"))
+	b.see("sales-report has one extra run", "searched all that Kafka keeps")
+	b.audit("schedule-triggers")
+
 	b.follow(link("^Delete$"))
 	b.audit("schedule-change")
 	b.follow(button("^Delete schedule$"))

@@ -151,8 +151,44 @@ func TestHistoryShowsTheKeysSchedule(t *testing.T) {
 	require.Contains(t, f.console.Partial("history?q=4711").Text(), "next run "+f.start.Format(time.DateTime))
 }
 
+func (f *billing) delete(name string) {
+	r := manage.Request{Action: manage.Delete, Topic: "billing-schedule", Name: name, By: "bob", Reason: "<b>left"}
+	_, err := f.service.ChangeSchedules(f.t.Context(), pendingservice.Caller{Trusted: true}, r, false)
+	require.NoError(f.t, err)
+}
+
+func TestHistoryShowsTheDeletionsOfTheKeysSchedule(t *testing.T) {
+	f := newBilling(t, "")
+	tombstone := func(name string) {
+		testkafka.Produce(t, f.broker, &kgo.Record{Topic: "billing-schedule", Key: []byte(name)})
+	}
+	f.delete("4711")
+	tombstone("4711") // It deletes nothing.
+	require.Regexp(t, `^4711: its schedule was deleted\n(.*\n)*Its schedule in billing-schedule was deleted by bob at .*: <b>left\n`, f.text("history", "4711"))
+	require.NotContains(t, f.text("history", "4711"), "a producer")
+	require.NotContains(t, f.text("history", "paused"), "was deleted")
+	require.NotContains(t, f.text("pending", "cancel", "--key", "4711", "--dry-run"), "was deleted")
+	page := f.console.Partial("history?q=4711")
+	require.Regexp(t, `was deleted by bob at .*: <b>left`, page.Text())
+	require.NotContains(t, page.HTML, "<b>left")
+
+	f.produce("billing", "4711")
+	tombstone("4711")
+	f.produce("billing", "4711")
+	got := parse[pending.Timeline](t, f.request(http.MethodGet, "/history?key=4711", nil))
+	require.Contains(t, got.Summary, "has a schedule that runs next")
+	require.Len(t, got.Schedules.Deletions, 2)
+	require.Equal(t, "bob", got.Schedules.Deletions[0].Change.By)
+	require.Nil(t, got.Schedules.Deletions[1].Change)
+
+	tombstone("compacted")
+	require.Contains(t, f.text("history", "compacted"), "was deleted by a producer at ")
+}
+
 func TestMaskAppliesToSchedulesInAnswers(t *testing.T) {
 	f := newBilling(t, "dead_letters: {mask: [delay-change, customer]}")
+	f.delete("ended")
+	require.Regexp(t, `was deleted by \*\*\* at .*: \*\*\*\n`, f.text("history", "ended"))
 	out := f.text("history", "paused")
 	require.Contains(t, out, "paused by ***")
 	require.NotContains(t, out, "OPS-7")

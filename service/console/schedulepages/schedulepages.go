@@ -38,6 +38,7 @@ func newTemplate(name string) *web.Template {
 type Service interface {
 	Schedules(ctx context.Context, c pendingservice.Caller, q manage.Query) (*manage.Listing, error)
 	Schedule(ctx context.Context, c pendingservice.Caller, topic, name string) (*manage.Detail, error)
+	ScheduleOverview(ctx context.Context, c pendingservice.Caller, topic, name string) (*manage.Overview, error)
 	ChangeSchedules(ctx context.Context, c pendingservice.Caller, r manage.Request, dryRun bool) (*manage.Plan, error)
 }
 
@@ -103,7 +104,7 @@ func (p pages) list(r *web.Request) (_ web.Response, err error) {
 }
 
 func (p pages) detail(r *web.Request) (web.Response, error) {
-	d, err := p.service.Schedule(r.Context(), caller(r), r.Form.Get("topic"), r.Form.Get("name"))
+	d, err := p.service.ScheduleOverview(r.Context(), caller(r), r.Form.Get("topic"), r.Form.Get("name"))
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -112,10 +113,9 @@ func (p pages) detail(r *web.Request) (web.Response, error) {
 
 // actions has the texts that the pages show for each action on a schedule.
 var actions = map[string]struct{ Verb, Effect, Done string }{
-	manage.Pause:   {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
-	manage.Resume:  {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
-	manage.Trigger: {"Trigger", "One extra run is due now. The regular runs do not change.", " has one extra run."},
-	manage.Delete:  {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},
+	manage.Pause:  {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
+	manage.Resume: {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
+	manage.Delete: {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},
 }
 
 type changeView struct {
@@ -127,6 +127,7 @@ type changeView struct {
 func (p pages) change(r *web.Request, dryRun bool) (*changeView, error) {
 	request := manage.Request{
 		Action: r.Form.Get("action"), Topic: r.Form.Get("topic"), Name: r.Form.Get("name"), By: r.Viewer.Name, Reason: strings.TrimSpace(r.Form.Get("reason")),
+		Confirmed: r.Form.Get("digest"),
 	}
 	words, known := actions[request.Action]
 	if !known {
@@ -137,6 +138,9 @@ func (p pages) change(r *web.Request, dryRun bool) (*changeView, error) {
 }
 
 func (p pages) ask(r *web.Request) (web.Response, error) {
+	if isTrigger(r) {
+		return p.askTrigger(r)
+	}
 	v, err := p.change(r, true)
 	if err != nil {
 		return nil, err
@@ -145,6 +149,9 @@ func (p pages) ask(r *web.Request) (web.Response, error) {
 }
 
 func (p pages) apply(r *web.Request) (web.Response, error) {
+	if isTrigger(r) {
+		return p.trigger(r)
+	}
 	v, err := p.change(r, false)
 	if err != nil {
 		return nil, err
