@@ -28,6 +28,8 @@ type Checkpoint struct {
 	Epoch  offset.Epoch
 	// Drained is true if the commit was the last of a clean stop, and no send was unanswered.
 	Drained bool
+	// StateTopic is where the group keeps its pauses. Release 1.1.0 does not store it.
+	StateTopic string
 }
 
 // CheckpointOf returns the checkpoint of a commit, unless no scheduler wrote that commit for this log.
@@ -48,9 +50,9 @@ func CheckpointOf(topic string, partition int32, id offset.TopicID, committed in
 // value is "dsc1" and then JSON:
 //
 //	{"group":"billing","topics":[{"name":"orders-delay","id":"BASE64","offsets":{"0":17,"3":950},"held":[3],"metadata":{"0":"ds3.…"},
-//	"commits":{"0":{"epoch":4,"drained":true},"3":{"metadata":"ds1.…","epoch":4}}}]}
+//	"commits":{"0":{"epoch":4,"drained":true},"3":{"metadata":"ds1.…","epoch":4}}}],"state_topic":"__billing-targets"}
 //
-// "commits" may be missing. A commit with verdicts is in "metadata", and is not repeated in "commits".
+// "commits" and "state_topic" may be missing. A commit with verdicts is in "metadata", and is not repeated in "commits".
 const (
 	checkpointPrefix = "dsc1"
 	// A record is full at recordBytes, which leaves room below offset.SplitProgressAt for one more checkpoint of any size.
@@ -61,6 +63,8 @@ const (
 type checkpointRecord struct {
 	Group  string            `json:"group"`
 	Topics []checkpointTopic `json:"topics"`
+
+	StateTopic string `json:"state_topic,omitempty"`
 }
 
 type checkpointTopic struct {
@@ -86,7 +90,7 @@ func (t *checkpointTopic) has(c Checkpoint) bool {
 // EncodeCheckpoints returns the values of the records that store a group's checkpoints. They are shortest if all is sorted by topic.
 func EncodeCheckpoints(group string, all []Checkpoint) (values [][]byte) {
 	for len(all) > 0 {
-		record := checkpointRecord{Group: group}
+		record := checkpointRecord{Group: group, StateTopic: all[0].StateTopic}
 		for size := 0; len(all) > 0 && size < recordBytes; all = all[1:] {
 			record.add(all[0])
 			size += checkpointBytes + len(all[0].Topic) + max(len(all[0].Metadata), len(all[0].Commit))
@@ -154,7 +158,9 @@ func DecodeCheckpoints(group string, value []byte) (all []Checkpoint) {
 			if at < 0 {
 				return nil
 			}
-			all = append(all, topic.checkpoint(partition))
+			c := topic.checkpoint(partition)
+			c.StateTopic = record.StateTopic
+			all = append(all, c)
 		}
 	}
 	return all

@@ -30,6 +30,12 @@ func TestCheckpointFormatIsStable(t *testing.T) {
 	all[1].Commit = "ds1.y"
 	require.Equal(t, [][]byte{[]byte(storedCommits)}, EncodeCheckpoints("g", all))
 	require.ElementsMatch(t, all, DecodeCheckpoints("g", []byte(storedCommits)))
+
+	all[0].StateTopic = "pauses"
+	all[1].StateTopic = "pauses"
+	withStateTopic := []byte(strings.TrimSuffix(storedCommits, "}") + `,"state_topic":"pauses"}`)
+	require.Equal(t, [][]byte{withStateTopic}, EncodeCheckpoints("g", all))
+	require.ElementsMatch(t, all, DecodeCheckpoints("g", withStateTopic))
 }
 
 func TestManyCheckpointsFitProgressRecords(t *testing.T) {

@@ -146,14 +146,9 @@ type stoppedGroups struct {
 
 func (g stoppedGroups) stoppedCleanly(ctx context.Context, group string) (bool, error) {
 	other := withGroup(g.config, group)
-	other.Targets.StateTopic = "" // Ours may have a name of its own.
-	states, err := g.admin.DescribeTopics(ctx, append(names(setup.SourceTopics(other)), other.StateTopic())...)
+	states, err := g.admin.DescribeTopics(ctx, names(setup.SourceTopics(other))...)
 	if err != nil {
 		return false, err
-	}
-	sharesPauses := other.StateTopic() == g.config.StateTopic()
-	if !sharesPauses && !errors.Is(states[other.StateTopic()].Err, connection.ErrUnknownTopic) {
-		return false, nil
 	}
 	traces := map[progress.Source]*evidence.Traces{}
 	for topic, state := range states {
@@ -167,13 +162,36 @@ func (g stoppedGroups) stoppedCleanly(ctx context.Context, group string) (bool, 
 		return false, err
 	}
 	clean := false
+	stateTopics := map[string]bool{}
 	for _, t := range traces {
-		if t.Checkpoint != nil && !t.Checkpoint.Drained {
+		if t.Checkpoint == nil {
+			continue
+		}
+		if !t.Checkpoint.Drained {
 			return false, nil
 		}
-		clean = clean || t.Checkpoint != nil && t.CheckpointAge < takeAfter // Later, a third group may have come and gone.
+		clean = clean || t.CheckpointAge < takeAfter // Later, a third group may have come and gone.
+		stateTopics[t.Checkpoint.StateTopic] = true
 	}
-	return clean, nil
+	if !clean {
+		return false, nil
+	}
+	return g.missesNoPause(ctx, stateTopics)
+}
+
+// missesNoPause reports whether each of another group's state topics is ours as well, or does not exist. "" is an unknown one.
+func (g stoppedGroups) missesNoPause(ctx context.Context, stateTopics map[string]bool) (bool, error) {
+	if stateTopics[""] {
+		return false, nil
+	}
+	delete(stateTopics, g.config.StateTopic())
+	for name := range stateTopics {
+		states, err := g.admin.DescribeTopics(ctx, name)
+		if err != nil || !errors.Is(states[name].Err, connection.ErrUnknownTopic) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 func (g stoppedGroups) adopt(ctx context.Context, p evidence.Partition, id offset.TopicID, c evidence.OtherCommit) (string, error) {

@@ -3,6 +3,7 @@ package progress
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,7 +89,11 @@ func (c *Checkpoints) writeIfDue(ctx context.Context) {
 
 // write stores the checkpoints. The caller holds mu.
 func (c *Checkpoints) write(ctx context.Context, all []evidence.Checkpoint, timeout time.Duration) {
-	err := appendCheckpoints(ctx, c.member, c.member.config.Group.ID, all, timeout)
+	stored := slices.Clone(all)
+	for i := range stored {
+		stored[i].StateTopic = c.member.config.StateTopic()
+	}
+	err := appendCheckpoints(ctx, c.member, c.member.config.Group.ID, stored, timeout)
 	if err != nil && !c.failing && ctx.Err() == nil {
 		c.member.log.Warn("checkpoints cannot be written: if the commits expire or are reset, more records may be held", zap.Error(err))
 	}
