@@ -51,7 +51,7 @@ type Form struct {
 
 // calendarWords gives the interval that a word for every means. The scheduler's own error stays as it is, because its text
 // identifies an error group of dead letters.
-var calendarWords = map[string]string{"monthly": "1mo", "quarterly": "3mo", "yearly": "1y", "annually": "1y"}
+var calendarWords = map[string]string{"daily": "1d", "weekly": "1w", "monthly": "1mo", "quarterly": "3mo", "yearly": "1y", "annually": "1y"}
 
 // definition converts the form to a spec.Definition, with the same validation as the scheduler applies.
 func (f *Form) definition() (d spec.Definition, err error) {

@@ -234,6 +234,7 @@ func (s *Service) planForms(p *Plan, definitions []spec.Definition, exists map[s
 			problems = append(problems, p.request.problem(i, err))
 			continue
 		}
+		p.useCalendarDays(p.request.Forms[i], d)
 		if !exists[d.Target] {
 			exists[d.Target] = true // Warn once.
 			p.topic.warnf("the target %s does not exist, or access to it is denied", d.Target)
