@@ -305,7 +305,7 @@ func TestStatusReportsTheRunsThatAnExpiredCommitLeavesOut(t *testing.T) {
 		l.create("tick")
 		schedules := []string{fmt.Sprintf("schedules: {topics: [%s]}", l.topic("schedule"))}
 		l.cliWith(schedules, "schedules", "set", "tick", "--target", l.topic("tick"), "--every", "1s", "--missed", "all", "--yes")
-		p := l.member(schedules...)
+		p := l.member(append(schedules, "progress: {enabled: false}")...) // It leaves no checkpoint.
 		l.requireEveryRun("tick")
 		require.False(t, p.degraded("schedule_gap"))
 		p.stop()

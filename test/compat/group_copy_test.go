@@ -73,7 +73,7 @@ func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
 func (d *deployment) commitGap(v version) (target string) {
 	d.t.Helper()
 	ticks := d.setTick(v, "all")
-	s := d.start(v, "run")
+	s := d.start(v, "run", "--set", "progress.enabled=false") // It leaves no checkpoint.
 	d.requireEveryTick(ticks)
 	s.stop()
 	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
