@@ -36,8 +36,6 @@ type Query struct {
 	Count bool
 	// LastErrors asks for Record.LastError. Masking it doubles the cost of a long listing.
 	LastErrors bool
-	// Schedules asks for Listing.Schedules.
-	Schedules bool
 }
 
 // TooLongError means that a query would read more offsets than its MaxRead allows. Nothing was read.
@@ -61,8 +59,8 @@ type Listing struct {
 	// matches did not all fit in memory.
 	Total   int64 `json:"-"`
 	AtLeast bool  `json:"-"`
-	// Schedules has the matching schedules, if Query.Schedules is set and no record matches.
-	Schedules *Schedules `json:"-"`
+	// Schedules has the matching schedules. List does not set it, so that no record waits for their search: see SearchSchedules.
+	Schedules *Schedules `json:"schedules,omitempty"`
 }
 
 // List returns a page of the records that are due first. It includes held records, and those whose state is
@@ -81,11 +79,6 @@ func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*List
 	if n := snap.length(); q.MaxRead > 0 && n > q.MaxRead {
 		return nil, &TooLongError{n}
 	}
-	var schedules *Search[Schedules]
-	if q.Schedules {
-		schedules = searchSchedules(ctx, s.config, snap.unlisted, q.Filter, DefaultCommandLine)
-		defer schedules.Stop()
-	}
 	s.loader.Load(ctx, snap.partitions)
 	var l *Listing
 	err = s.withLog(func(log Log) (err error) {
@@ -94,7 +87,6 @@ func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*List
 	})
 	if err == nil && len(l.Records) == 0 && q.Cursor == "" {
 		l.Miss = s.explainMiss(ctx, &q.Filter)
-		l.Schedules = schedules.Wait()
 	}
 	return l, err
 }

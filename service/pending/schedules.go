@@ -19,7 +19,7 @@ import (
 type Schedules struct {
 	Matched int        `json:"matched"`
 	Sample  []Schedule `json:"sample"` // the first matches, by topic and name
-	// DeleteCommands are shell commands that delete the matches. Only a cancel has them.
+	// DeleteCommands are shell commands that delete the matches. A history has none.
 	DeleteCommands []string `json:"delete_commands,omitempty"`
 	// Deletions are those of the key's schedule. Only a history has them.
 	Deletions []manage.Deletion `json:"deletions,omitempty"`
@@ -141,7 +141,14 @@ type CommandLine struct {
 var DefaultCommandLine = CommandLine{Program: "scheduler"}
 
 func (c CommandLine) deleteSchedules(topic string, selection ...string) string {
-	words := slices.Concat([]string{c.Program, "schedules", "delete"}, c.Flags, []string{"--topic", topic}, selection)
+	return c.schedules("delete", append([]string{"--topic", topic}, selection...))
+}
+
+// ListSchedules returns the command that lists the schedules that f selects.
+func (c CommandLine) ListSchedules(f *Filter) string { return c.schedules("list", filterFlags(f)) }
+
+func (c CommandLine) schedules(action string, args []string) string {
+	words := slices.Concat([]string{c.Program, "schedules", action}, c.Flags, args)
 	for i := range words {
 		words[i] = notation.ShellQuote(words[i])
 	}
@@ -158,8 +165,20 @@ func (p *Plan) SearchSchedules(ctx context.Context, cfg *config.Config, line Com
 	return searchSchedules(ctx, cfg, p.unlisted, *cmp.Or(c.Search, &c.Filter), line)
 }
 
+// NamesSchedules reports whether the answer to a search with this filter names the matching schedules.
+func (f *Filter) NamesSchedules() bool { return f.Key != nil || !f.Content.IsEmpty() }
+
+// SearchSchedules is like Plan.SearchSchedules, for a listing.
+func (s *Service) SearchSchedules(ctx context.Context, f Filter, line CommandLine) *Search[Schedules] {
+	unlisted := func(ctx context.Context) error {
+		sources, all, _ := s.sourceTopics(ctx, &f) // The listing reports that error.
+		return s.checkUnlisted(sources, all)(ctx)
+	}
+	return searchSchedules(ctx, s.config, unlisted, f, line)
+}
+
 func searchSchedules(ctx context.Context, c *config.Config, unlisted unlistedCheck, f Filter, line CommandLine) *Search[Schedules] {
-	if f.Key == nil && f.Content.IsEmpty() {
+	if !f.NamesSchedules() {
 		return nil
 	}
 	return startSearch(ctx, c, unlisted, f, func(ctx context.Context, found *manage.Found, err error) *Schedules {
@@ -191,7 +210,7 @@ func (c CommandLine) deleteCommands(f *Filter, topics []string, sample []Schedul
 	return commands
 }
 
-// filterFlags returns the flags of schedules delete that select what f does.
+// filterFlags returns the flags of schedules list and delete that select what f does.
 func filterFlags(f *Filter) (words []string) {
 	add := func(flag string, values ...string) {
 		for _, value := range values {

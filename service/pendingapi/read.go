@@ -30,10 +30,15 @@ func (s *Server) readFilter(r *http.Request, q *httpapi.Query) (pending.Filter, 
 func (s *Server) list(r *http.Request) (_ any, err error) {
 	q := httpapi.ParseQuery(r.URL.RawQuery)
 	query := pending.Query{Limit: cmp.Or(q.Number("most", maxPage), defaultPage), Cursor: q.Text("after")}
+	withSchedules := q.Bool("schedules")
 	if query.Filter, err = s.readFilter(r, q); err != nil {
 		return nil, err
 	}
-	return s.service.List(r.Context(), s.caller(r), query)
+	listing, err := s.service.List(r.Context(), s.caller(r), query)
+	if err == nil && withSchedules {
+		listing.Schedules, err = s.service.MatchingSchedules(r.Context(), s.caller(r), query.Filter)
+	}
+	return listing, err
 }
 
 func (s *Server) stats(r *http.Request) (_ any, err error) {

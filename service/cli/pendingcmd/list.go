@@ -48,6 +48,12 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
+		isText := output != "json" && output != "csv"
+		var schedules *pending.Search[pending.Schedules]
+		if isText && q.Cursor == "" {
+			schedules = s.SearchSchedules(c.Context(), q.Filter, s.commandLine())
+			defer schedules.Stop()
+		}
 		l, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Listing, error) {
 			return s.listPages(ctx, q, tell)
 		})
@@ -57,7 +63,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 		if err := printListing(c, l, output); err != nil {
 			return err
 		}
-		isText := output != "json" && output != "csv"
+		printMatching(c.OutOrStdout(), schedules.Wait(), s.commandLine().ListSchedules(&q.Filter))
 		if isText && identifies(&q.Filter) {
 			fmt.Fprintln(c.OutOrStdout(), "\nFor sent, cancelled and dead-lettered records too, run scheduler history with the same key, name or id.")
 		}

@@ -67,6 +67,18 @@ func scheduleState(s *pending.Schedule) string {
 	return "next run " + terminal.When(s.NextRun, wall.Now())
 }
 
+// printMatching prints the schedules that a search matches, and the command that lists them.
+func printMatching(w io.Writer, found *pending.Schedules, list string) {
+	if found.IsEmpty() {
+		return
+	}
+	fmt.Fprintln(w)
+	printSchedules(w, found)
+	if found.Any() {
+		fmt.Fprintf(w, "%s. To list, run:\n  %s\n", human.Plural(found.Matched, "schedule matches", "schedules match"), terminal.EscapeN(list, len(list)))
+	}
+}
+
 // printUncancelled prints the schedules that a cancel leaves, and how to delete them.
 func printUncancelled(w io.Writer, found *pending.Schedules) {
 	if found.IsEmpty() {

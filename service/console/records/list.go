@@ -3,7 +3,9 @@ package records
 import (
 	"cmp"
 	"errors"
+	"net/url"
 
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/console/duechart"
 	"delay-scheduler/service/console/scope"
@@ -22,7 +24,9 @@ const (
 	searchParameter = "search"
 	cursorParameter = "after"
 
-	chartRegion = "due-chart"
+	chartRegion     = "due-chart"
+	resultsRegion   = "results"
+	schedulesRegion = "matching-schedules"
 )
 
 var listTemplate = newTemplate("list")
@@ -37,6 +41,10 @@ type listView struct {
 	Listing *pending.Listing
 	TooLong int64 // how many offsets the listing would have to read; set only if that exceeds unaskedRead
 	Problem *problem
+
+	// SchedulesLink lists the schedules that the search matches. It is empty if the search names none.
+	SchedulesLink string
+	Schedules     *pending.Schedules // nil until they are loaded
 
 	Matching    map[string]string // for each action, the link that applies it to all matching records
 	First, Next string            // links to the first and the next page of results, or empty
@@ -57,18 +65,47 @@ func (p *pages) list(r *web.Request) (web.Response, error) {
 	if caller(r).MayFilter(&v.Search.Filter) != nil {
 		return nil, web.ErrWithheld
 	}
-	// The chart and the search results are fetched from the same URL. When the browser only refreshes the chart, skip the search.
-	if !r.Partial || r.Header.Get("HX-Target") == chartRegion {
+	page := web.Page{Template: listTemplate, Section: web.Pending, Title: "Pending records", Data: v}
+	if v.Search.Valid() && v.Search.Filter.NamesSchedules() && !r.Form.Has(cursorParameter) {
+		v.SchedulesLink = schedulesLink(&v.Search.Filter)
+	}
+	// The browser fetches each region from the same URL, so that none waits for another.
+	region := r.Header.Get("HX-Target")
+	if !r.Partial || region == chartRegion {
 		v.Chart = p.chart(r, v)
-	} else if v.Search.Valid() {
+		return page, nil
+	}
+	if region != schedulesRegion && v.Search.Valid() {
 		p.search(r, v)
 	}
-	return web.Page{Template: listTemplate, Section: web.Pending, Title: "Pending records", Data: v}, nil
+	if region != resultsRegion && v.SchedulesLink != "" {
+		v.Schedules = p.matchingSchedules(r, v.Search.Filter)
+	}
+	return page, nil
+}
+
+func (p *pages) matchingSchedules(r *web.Request, f pending.Filter) *pending.Schedules {
+	found, err := p.service.MatchingSchedules(r.Context(), caller(r), f)
+	if err != nil {
+		return &pending.Schedules{NotChecked: err.Error()}
+	}
+	return cmp.Or(found, &pending.Schedules{})
+}
+
+// schedulesLink returns the link to the list of schedules with the same filter.
+func schedulesLink(f *pending.Filter) string {
+	query := url.Values{"target": f.Targets, "header": f.Content.Headers, "field": f.Content.Fields}
+	if f.Key != nil {
+		query.Set("key", notation.FormatKey(f.Key))
+	}
+	if f.Content.Payload != "" {
+		query.Set("payload", f.Content.Payload)
+	}
+	return web.LinkQuery(string(web.Schedules), query)
 }
 
 func (p *pages) search(r *web.Request, v *listView) {
 	q := pending.Query{Filter: v.Search.Filter, Limit: pageSize, Count: r.Viewer.CanChange, Cursor: r.Form.Get(cursorParameter), LastErrors: true}
-	q.Schedules = r.Viewer.Trusted
 	if v.Search.Empty() && q.Cursor == "" && !r.Form.Has(searchParameter) {
 		q.MaxRead = unaskedRead
 	}

@@ -38,6 +38,7 @@ func newTemplate(name string) *web.Template {
 // Service reads and changes the pending records of the whole consumer group. *pendingservice.Service implements it.
 type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
+	MatchingSchedules(context.Context, pendingservice.Caller, pending.Filter) (*pending.Schedules, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
 	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
 	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)

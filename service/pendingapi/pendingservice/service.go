@@ -68,6 +68,7 @@ type Caller struct {
 type Pending interface {
 	connection
 	List(context.Context, pending.Query, pending.Progress) (*pending.Listing, error)
+	SearchSchedules(context.Context, pending.Filter, pending.CommandLine) *pending.Search[pending.Schedules]
 	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
 	History(context.Context, pending.HistoryQuery, pending.HistoryLookups, pending.Progress) (*pending.Timeline, error)
 	Stats(context.Context, pending.StatsQuery, pending.Progress) (*pending.Stats, error)
