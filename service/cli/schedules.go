@@ -12,7 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/service/cli/command"
-	"delay-scheduler/service/pendingapi/pendingservice"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/schedules/manage"
 )
 
@@ -50,7 +50,7 @@ func newScheduleCommand(c *cobra.Command, run func(s *scheduleCommand, args []st
 	command.NotEmpty(c, "topic")
 	command.OutputFlag(c, &s.output, formats...)
 	c.RunE = flags.RunE(func(cfg *config.Config, args []string) (err error) {
-		if s.service, err = manage.New(cfg, pendingservice.CountDueRuns, zap.NewNop()); err == nil {
+		if s.service, err = manage.New(cfg, pending.FindRuns, zap.NewNop()); err == nil {
 			defer s.service.Close()
 			err = run(s, args)
 		}

@@ -143,7 +143,7 @@ func printRuns(w io.Writer, s *manage.Schedule) {
 
 func printSchedulePlan(w io.Writer, p *manage.Plan) {
 	for i, c := range p.Changes {
-		s := &c.Schedule
+		s := new(c.Previewed())
 		line := fmt.Sprintf("%s %s: %s to %s", c.Action, s.Name, s.When(), cmp.Or(s.Target, "-"))
 		if c.Fields != nil {
 			line += "; changed: " + strings.Join(c.Fields, ", ")
@@ -155,11 +155,8 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 		if s.Words != "" {
 			fmt.Fprintln(w, " ", s.Words)
 		}
-		if c.Remaining != nil {
-			fmt.Fprintln(w, " ", c.Remaining)
-		}
-		if waiting := c.WaitingNote(); waiting != "" {
-			fmt.Fprintln(w, " ", waiting)
+		for _, note := range c.Unsent().Notes {
+			fmt.Fprintln(w, " ", note)
 		}
 		if i >= previewedSchedules {
 			continue
@@ -169,7 +166,9 @@ func printSchedulePlan(w io.Writer, p *manage.Plan) {
 			fmt.Fprintf(w, "  the run of %s now, and then:\n", runTime(c.For))
 		case c.Action == manage.Trigger:
 			fmt.Fprintln(w, "  one extra run now, and then:")
-		case c.Action == manage.Delete && s.NextRuns != nil:
+		case c.Action == manage.Pause && len(s.NextRuns) > 0:
+			fmt.Fprintln(w, "  these and later runs will not be sent, until it is resumed:")
+		case c.Action == manage.Delete && len(s.NextRuns) > 0:
 			fmt.Fprintln(w, "  these and all later runs will not be sent:")
 		}
 		printRuns(w, s)
@@ -187,6 +186,7 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 	switch {
 	case !p.Written:
 		fmt.Fprintln(w, "nothing was written")
+		return
 	case p.Changes[0].Action == manage.Trigger:
 		fmt.Fprintln(w, "the run was written")
 	default:
@@ -194,11 +194,12 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 		if slices.ContainsFunc(p.Changes, manage.Change.RunsAtOnce) {
 			fmt.Fprintln(w, "a new schedule's first run that has passed is sent now")
 		}
-		if remaining := p.Remaining(); remaining != nil {
-			fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", remaining)
-		}
 	}
-	if waiting := p.WaitingNote(); p.Written && waiting != "" {
-		fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", waiting)
+	unsent := p.Unsent()
+	if len(unsent.Notes) > 0 {
+		fmt.Fprintf(w, "%s: to stop them, use scheduler pending cancel --key NAME\n", unsent)
+	}
+	if unsent.Advice != "" {
+		fmt.Fprintln(w, unsent.Advice)
 	}
 }

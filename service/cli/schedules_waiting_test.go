@@ -18,6 +18,7 @@ func TestTriggerAndDeleteCountRunsThatWaitForPausedTarget(t *testing.T) {
 		return testcli.RequireOK(t, scheduler(t, append(args, "-c", filepath.Join(data, "dev-config.yaml"))...))
 	}
 	run("schedules", "set", "report", "--target", "orders", "--cron", "0 0 29 2 *", "-y")
+	require.Regexp(t, `until it is resumed:(\n  ... \d+-02-29 00:00:00 UTC){5}`, run("schedules", "pause", "report", "--dry-run").Stdout)
 	run("targets", "pause", "orders")
 
 	require.Contains(t, run("schedules", "trigger", "report", "-y").Stdout, "the run was written\n1 run waits for a paused target")

@@ -113,7 +113,7 @@ func (p pages) detail(r *web.Request) (web.Response, error) {
 
 // actions has the texts that the pages show for each action on a schedule.
 var actions = map[string]struct{ Verb, Effect, Done string }{
-	manage.Pause:  {"Pause", "It has no runs until an operator resumes it, even if an application writes it again, and none counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
+	manage.Pause:  {"Pause", "These and later runs will not be sent until an operator resumes it, even if an application writes it again. None counts as missed. A run in the next 2 seconds may still be sent.", " is paused."},
 	manage.Resume: {"Resume", "The runs that fell in the pause are not sent.", " is resumed."},
 	manage.Delete: {"Delete", "These and all later runs will not be sent. A run in the next 2 seconds may still be sent.", " is deleted."},
 }
@@ -165,15 +165,13 @@ func (p pages) apply(r *web.Request) (web.Response, error) {
 
 // remainingNotice returns a sentence, after a space, if runs wait or arrive despite the plan's changes.
 func remainingNotice(p *manage.Plan) string {
-	var notes []string
-	if waiting := p.WaitingNote(); waiting != "" {
-		notes = append(notes, waiting)
-	}
-	if remaining := p.Remaining(); remaining != nil {
-		notes = append(notes, remaining.String())
-	}
-	if notes == nil {
+	unsent := p.Unsent()
+	if len(unsent.Notes) == 0 {
 		return ""
 	}
-	return " But " + strings.Join(notes, "; ") + "."
+	advice := "You can cancel them among the pending records"
+	if unsent.Advice != "" {
+		advice += "; " + unsent.Advice
+	}
+	return " But " + unsent.String() + ". " + advice + "."
 }

@@ -3,11 +3,9 @@ package pendingservice
 import (
 	"context"
 	"errors"
-	"time"
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/config"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/http/httpapi"
@@ -49,26 +47,7 @@ func (f *ScheduleFilter) Parse(maxPatterns int) (manage.Selection, notation.Fiel
 }
 
 func (s *Service) openSchedules(log *zap.Logger) (*manage.Service, error) {
-	return manage.New(s.config, CountDueRuns, log)
-}
-
-// CountDueRuns is a manage.DueCounter that reads the source.
-func CountDueRuns(ctx context.Context, c *config.Config, runs []manage.Runs) ([]int64, error) {
-	service, err := pending.New(c, pending.Options{})
-	if err != nil {
-		return nil, err
-	}
-	defer service.Close()
-	var counts []int64
-	for _, r := range runs {
-		due := pending.Filter{Sources: []string{r.Source}, Targets: []string{r.Target}, Key: []byte(r.Name), DueBefore: wall.Now().Add(time.Millisecond)}
-		stats, err := service.Stats(ctx, pending.StatsQuery{Filter: due}, nil)
-		if err != nil {
-			return counts, err
-		}
-		counts = append(counts, stats.Pending)
-	}
-	return counts, nil
+	return manage.New(s.config, pending.FindRuns, log)
 }
 
 // Schedules lists schedules. An untrusted caller gets only their counts.

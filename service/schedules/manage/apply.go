@@ -46,7 +46,7 @@ func (s *Service) Apply(ctx context.Context, p *Plan) error {
 		err = s.rewrite(ctx, p)
 	}
 	p.Written = err == nil
-	p.countRemaining(wall.Now().UnixMilli()) // The user may have taken long to confirm.
+	s.recountUnsent(ctx, p)
 	return err
 }
 

@@ -71,15 +71,19 @@ type Change struct {
 	Schedule Schedule `json:"schedule"`
 	// For is the scheduled time of the run that Request.For has selected.
 	For time.Time `json:"for,omitzero"`
-	// Remaining is set if the change comes too late for runs that jitter has delayed.
+	// StoppedRuns are the first runs that a pause or a deletion is sure to stop.
+	StoppedRuns []time.Time `json:"stopped_runs,omitempty"`
+	// Remaining is set if runs that are not due yet are sent despite the change.
 	Remaining *Remaining `json:"remaining,omitempty"`
-	// Waiting counts the due runs that wait for a paused target, including a triggered one. The change does not stop them.
+	// Waiting counts the due runs that are sent despite the change. A change that stops no runs counts them only if the target is paused.
 	Waiting int64 `json:"waiting,omitempty"`
 
 	replaced            []*version
 	triggered           *version
 	retiming            *retiming
 	keepsProducersPause bool
+	searched            bool // the sources were searched for its runs
+	unsent              unsent
 }
 
 // Plan lists the changes of a Request. Service.Apply makes them.
@@ -95,6 +99,8 @@ type Plan struct {
 	NeedsForce []string `json:"needs_force,omitempty"`
 	// Confirmation is the Digest of a plan for a selection, a trigger or a deletion.
 	Confirmation string `json:"digest,omitempty"`
+	// CountIncomplete means that more runs may be sent than Change.Waiting and Change.Remaining say. Warnings says why.
+	CountIncomplete bool `json:"count_incomplete,omitempty"`
 	// Omitted counts the changes that the HTTP API has left out of Changes.
 	Omitted int `json:"omitted,omitempty"`
 	// Unreadable counts the schedules that a selection leaves out, because they could not be compared. Warnings says so too.
@@ -109,6 +115,8 @@ type Plan struct {
 	warned  int        // the number of warnings about single schedules
 	trigger *trigger   // if set, Apply writes its run instead of p.writes
 	subject []*version // the schedule that a Trigger or a Delete names
+
+	countedAt time.Time // when countUnsent last ended
 }
 
 // write is a record that Apply appends to the schedule topic.
@@ -171,9 +179,9 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	default:
 		err = s.planNamed(ctx, p)
 	}
-	p.countRemaining(p.now)
 	if err == nil {
-		s.countWaiting(ctx, p)
+		s.listStoppedRuns(p)
+		s.countUnsent(ctx, p)
 	}
 	if n := p.warned - maxProblems; n > 0 {
 		t.warnf("%d more warnings about single schedules are not listed", n)

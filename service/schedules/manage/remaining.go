@@ -1,63 +1,140 @@
 package manage
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"math"
 	"slices"
-	"time"
 
-	"delay-scheduler/internal/base/human"
-	"delay-scheduler/internal/base/safejson"
+	"delay-scheduler/config"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/service/cluster/state"
 )
 
-// Remaining counts the runs that were scheduled before a change took effect, and that jitter has delayed beyond it. They are
-// pending records by then, so the change does not stop them.
-type Remaining struct {
-	Runs  int64     `json:"runs"`  // an upper bound: some may have been skipped or cancelled
-	Until time.Time `json:"until"` // when the last is due
+var errNoProgress = errors.New("no commit says which of the past runs are written")
+
+// unsentCounter combines the pending runs that a search has found with the runs that the runner has yet to write.
+type unsentCounter struct {
+	limits       config.Schedules
+	topic        *topic
+	now          int64
+	found        FoundRuns
+	pauses       state.Pauses
+	searchFailed bool
+
+	crons spec.Counter
 }
 
-// String implements fmt.Stringer.
-func (r *Remaining) String() string {
-	return fmt.Sprintf("up to %s still sent, because of jitter, until %s", human.Plural(r.Runs, "earlier run is", "earlier runs are"), r.Until.Format(runLayout))
-}
-
-// add returns the sum of r, which may be nil, and further runs.
-func (r *Remaining) add(runs int64, until time.Time) *Remaining {
-	switch {
-	case runs == 0:
-		return r
-	case r == nil:
-		return &Remaining{runs, until}
-	case r.Until.After(until):
-		until = r.Until
+// count sets the counts of each change. After an error, some may be too low.
+func (u *unsentCounter) count(ctx context.Context, changes []Change) (err error) {
+	pending := map[string]unsent{}
+	for run, record := range u.found.Pending {
+		pending[run.Name] = pending[run.Name].plus(u.ofPending(record))
 	}
-	return &Remaining{r.Runs + runs, until}
-}
-
-// Remaining returns the sum over all changes, or nil if no run remains.
-func (p *Plan) Remaining() (sum *Remaining) {
-	for _, c := range p.Changes {
-		if c.Remaining != nil {
-			sum = sum.add(c.Remaining.Runs, c.Remaining.Until)
+	for i := range changes {
+		c := &changes[i]
+		var sum, estimate unsent
+		if c.searched {
+			sum = pending[c.current().Name]
+			delete(pending, c.current().Name) // A name in two partitions can have two changes.
 		}
-	}
-	return sum
-}
-
-// countRemaining sets Change.Remaining for changes that are written at the given time.
-func (p *Plan) countRemaining(now int64) {
-	for i := range p.Changes {
-		c := &p.Changes[i]
-		c.Remaining = nil
+		if c.searched && c.Action == Trigger {
+			sum = sum.plus(u.ofPending(PendingRun{Due: u.now, Target: c.current().Target}))
+		}
 		for _, v := range c.replaced {
-			runs, lastDue := v.remaining(p.topic.partitions[v.partition].progress, now)
-			c.Remaining = c.Remaining.add(runs, safejson.Time(lastDue).UTC())
+			if ctx.Err() != nil {
+				err = context.Cause(ctx)
+				break
+			}
+			if !c.stops() || !c.searched || u.searchFailed {
+				estimate = estimate.plus(jittered(v.remaining(u.topic.partitions[v.partition].progress, u.now)))
+			}
+			if c.stops() && !u.topic.stopped {
+				runs, known := u.unwritten(v)
+				sum = sum.plus(runs)
+				if !known {
+					err = errNoProgress
+				}
+			}
 		}
+		if estimate.later > sum.later { // Both may have the same runs.
+			sum.later = 0
+			sum = sum.plus(estimate)
+		}
+		c.setUnsent(sum)
 	}
+	return err
 }
 
-// remaining counts the delayed runs of this version and of the earlier ones.
+func (u *unsentCounter) ofPending(r PendingRun) unsent {
+	if r.Due > u.now {
+		return unsent{later: 1, until: r.Due, retry: r.Retry, jitter: r.Jittered}
+	}
+	if _, paused := u.pauses.Of(r.Target); paused {
+		return unsent{paused: 1}
+	}
+	return unsent{due: 1}
+}
+
+// unwritten counts the runs that the runner is still to write, although the change comes too late for them.
+func (u *unsentCounter) unwritten(v *version) (sum unsent, known bool) {
+	part := u.topic.partitions[v.partition]
+	written := u.found.LastWritten[v.Name] // The source can be ahead of the commit.
+	add := func(t *spec.Timing, at int64) {
+		if due := t.Due(v.Name, at); due > u.now {
+			sum = sum.plus(jittered(1, due))
+		} else {
+			sum.unwritten++
+		}
+	}
+	if v.first.isWaiting(part, u.now) && v.first.at > written {
+		add(v.first.timing, v.first.at)
+	}
+	p := part.progress
+	if p == nil {
+		return sum, !v.hasPastRun(u.now)
+	}
+	written = max(written, p.Time)
+	if p.Step != nil && spec.Hash(v.Name) <= p.Step.Hash {
+		written = max(written, p.Step.Until)
+	}
+	isDowntime := u.now-p.Time > u.limits.MissedAfter.Milliseconds()
+	until := u.now
+	kept := 0
+	for _, period := range slices.Backward(v.periods) {
+		keep := math.MaxInt32
+		if isDowntime {
+			keep = max(period.timing.Missed().Keeps(u.limits.MaxMissed)-kept, 0)
+		}
+		for _, at := range u.crons.Between(period.timing, max(period.since, written), until, keep).Last {
+			add(period.timing, at)
+			kept++
+		}
+		until = min(until, period.since)
+	}
+	if v.timing != nil { // The change may also come too late for these.
+		sum = sum.plus(jittered(v.timing.Delayed(v.Name, max(written, u.now), u.now+spec.Notice.Milliseconds(), u.now)))
+	}
+	forgottenRuns := v.forgotten && len(v.periods) > maxPeriods && until > written
+	return sum, !forgottenRuns
+}
+
+func (v *version) hasPastRun(now int64) bool {
+	return slices.ContainsFunc(v.periods, func(p period) bool {
+		if p.timing == nil {
+			return false
+		}
+		at, ok := p.timing.Next(p.since)
+		return ok && at <= now
+	})
+}
+
+func jittered(runs, lastDue int64) unsent {
+	return unsent{later: runs, until: lastDue, jitter: runs > 0}
+}
+
+// remaining counts the delayed runs of this version and of the earlier ones. It goes by their times alone, so some may have
+// been skipped or cancelled.
 func (v *version) remaining(progress *spec.Progress, now int64) (runs, lastDue int64) {
 	if progress == nil {
 		return 0, 0

@@ -37,27 +37,27 @@ func invalidf(format string, args ...any) error {
 
 // Service reads and writes schedule topics.
 type Service struct {
-	config   *config.Config
-	limits   config.Schedules
-	sources  *setup.Sources
-	mask     *mask.Mask
-	cluster  connection.Options
-	admin    *kafkaadmin.Admin
-	fetcher  *fetch.Fetcher
-	log      *zap.Logger
-	countDue DueCounter
+	config  *config.Config
+	limits  config.Schedules
+	sources *setup.Sources
+	mask    *mask.Mask
+	cluster connection.Options
+	admin   *kafkaadmin.Admin
+	fetcher *fetch.Fetcher
+	log     *zap.Logger
+	finder  RunFinder
 	// beforeWrite is a test hook that runs before each write, so that a test can make a concurrent change.
 	beforeWrite func()
 }
 
-// New returns a Service that connects at its first call. If countDue is nil, plans leave Change.Waiting at 0.
-func New(c *config.Config, countDue DueCounter, log *zap.Logger) (_ *Service, err error) {
+// New returns a Service that connects at its first call. If finder is nil, plans count no pending record.
+func New(c *config.Config, finder RunFinder, log *zap.Logger) (_ *Service, err error) {
 	if !c.UsesSchedules() {
 		return nil, ErrDisabled
 	}
 	s := &Service{
 		config: c, limits: c.Schedules.WithDefaults(), mask: mask.New(c.DeadLetters.Mask), cluster: setup.Cluster(c, log),
-		log: log, countDue: countDue, beforeWrite: func() {},
+		log: log, finder: finder, beforeWrite: func() {},
 	}
 	if s.sources, err = setup.NewSources(c); err != nil {
 		return nil, err
