@@ -30,6 +30,7 @@ type Filter struct {
 	search        *contentSearch           // Service.snapshot sets it unless Content is empty
 	numbers       *numberKeys              // set for a history by key, and for the explanation of an empty result
 	accepts       func(*delay.Record) bool // if not nil, a further condition
+	maxSchedules  int                      // manage.Selection.MaxFound
 	reportsHidden bool                     // the caller reports the sources that the ACLs hide, so only finding none is an error
 }
 

@@ -69,12 +69,16 @@ type runSearch struct {
 // read searches one partition. Its failure does not stop the search of the others.
 func (r *runSearch) read(ctx context.Context, sc *scan) error {
 	var rec *delay.Record // the record that the scan is judging
+	full := false         // the scan then only applies cancels
 	runs := map[int64]manage.Run{}
 	business, _ := r.config.Locate(r.source)
 	consumed, _ := r.config.Locate(sc.p.topic)
 	sc.partial = true
 	sc.filter = &Filter{accepts: func(next *delay.Record) bool {
 		rec = next
+		if full {
+			return false
+		}
 		_, wanted := r.targets[string(rec.Key)]
 		return wanted
 	}}
@@ -92,12 +96,14 @@ func (r *runSearch) read(ctx context.Context, sc *scan) error {
 		}
 		// Another schedule topic may have the same name.
 		isOurs := consumed == business || target == r.targets[run.Name] || delay.ReadLetter(rec).Born.Topic == r.targets[run.Name]
-		_, known := runs[e.offset]
-		if !isOurs || !known && !r.reserve() {
-			return false
+		if _, known := runs[e.offset]; known || !isOurs { // A scan may read a record twice.
+			return known
 		}
-		runs[e.offset] = run
-		return true
+		full = !r.reserve()
+		if !full {
+			runs[e.offset] = run
+		}
+		return !full
 	}
 	err := sc.run(ctx, func(w *matchSet) error {
 		r.add(w, runs)

@@ -70,7 +70,7 @@ func findSchedules(ctx context.Context, c *config.Config, f *Filter) (*manage.Fo
 		return nil, err
 	}
 	defer service.Close()
-	selection := manage.Selection{Targets: f.Targets, Sources: f.Sources, Content: f.Content}
+	selection := manage.Selection{Targets: f.Targets, Sources: f.Sources, Content: f.Content, MaxFound: f.maxSchedules}
 	if f.Key != nil {
 		selection.Keys = [][]byte{f.Key}
 	}

@@ -168,8 +168,12 @@ func (p *Plan) SearchSchedules(ctx context.Context, cfg *config.Config, line Com
 // NamesSchedules reports whether the answer to a search with this filter names the matching schedules.
 func (f *Filter) NamesSchedules() bool { return f.Key != nil || !f.Content.IsEmpty() }
 
+// maxListedSchedules is how many matching schedules a listing counts. Parsing 100,000 would take far longer than the listing.
+const maxListedSchedules = 1000
+
 // SearchSchedules is like Plan.SearchSchedules, for a listing.
 func (s *Service) SearchSchedules(ctx context.Context, f Filter, line CommandLine) *Search[Schedules] {
+	f.maxSchedules = maxListedSchedules
 	unlisted := func(ctx context.Context) error {
 		sources, all, _ := s.sourceTopics(ctx, &f) // The listing reports that error.
 		return s.checkUnlisted(sources, all)(ctx)

@@ -4,10 +4,13 @@ import (
 	"html"
 	"net/http"
 	"regexp"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/console/schedulepages"
 	"delay-scheduler/service/console/web/webtest"
 	"delay-scheduler/service/pending"
@@ -58,4 +61,16 @@ func TestConsoleLoadsSchedulesApartAndLinksWithTheSameFilter(t *testing.T) {
 	records := f.console.Partial("pending?key=4711").Text()
 	require.Contains(t, records, "remind-4711")
 	require.NotContains(t, records, "schedule matches")
+}
+
+func TestSearchStopsCountingSchedulesAndSaysSo(t *testing.T) {
+	f := newBilling(t, "")
+	var many []*kgo.Record
+	for i := range 1001 {
+		many = append(many, &kgo.Record{Topic: "billing-schedule", Key: []byte(strconv.Itoa(i)), Value: []byte("many"), Headers: []kgo.RecordHeader{
+			{Key: "target-topic", Value: []byte("billing")}, {Key: "schedule-every", Value: []byte("1h")},
+		}})
+	}
+	testkafka.Produce(t, f.broker, many...)
+	require.Contains(t, f.text("pending", "list", "--payload", "many"), "more schedules match: the search stopped at 1,000")
 }

@@ -49,7 +49,7 @@ func (s *Service) find(ctx context.Context, selection Selection) (*Found, error)
 	if err != nil {
 		return nil, err
 	}
-	sel.room = MaxFound
+	sel.room = cmp.Or(selection.MaxFound, MaxFound)
 	infos, _, err := s.topics(ctx, "")
 	if err != nil {
 		return nil, err

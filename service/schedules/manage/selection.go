@@ -25,6 +25,8 @@ type Selection struct {
 	Sources []string // the topics that the runs go through, with wildcards
 	// Content selects by the value and the headers. It reveals them, as Keys reveals names.
 	Content contentfilter.Filter
+	// MaxFound, if positive, replaces the constant MaxFound for Find. It is no condition.
+	MaxFound int
 }
 
 // IsEmpty reports whether the selection has no condition.
