@@ -35,13 +35,15 @@ func (d Difference) String() string {
 }
 
 // differences returns the names of the fields in which two records of a schedule differ. A nil record counts as a tombstone.
-func differences(a, b *delay.Record) (fields []string) {
+func differences(a, b *delay.Record) []string { return differencesBy(new(spec.Parser), a, b) }
+
+// differencesBy is differences for many schedules, whose cron expressions the parser then reads only once.
+func differencesBy(parser *spec.Parser, a, b *delay.Record) (fields []string) {
 	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
 		return nil
 	} else if gone(a) || gone(b) {
 		return []string{"existence"}
 	}
-	var parser spec.Parser
 	x, _, xErr := parser.Parse(a)
 	y, _, yErr := parser.Parse(b)
 	add := func(field string, same bool) {

@@ -273,7 +273,7 @@ func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 	if found != nil {
 		old = found[0]
 		next := recordOf(spec.WithFile(out, p.fileAfter(old)))
-		change = Change{Action: "change", Fields: differences(old.record, next), replaced: found}
+		change = Change{Action: "change", Fields: differencesBy(&p.parser, old.record, next), replaced: found}
 		change.Differences = s.showDifferences(p, change.Fields, old.record, next)
 		for _, other := range found[1:] {
 			p.remove(other)

@@ -60,16 +60,16 @@ func (r *retiming) tooSoon(parser *spec.Parser, now int64) string {
 	if last.at == 0 {
 		return ""
 	}
-	period := intervalAfter(last.timing, last.at)
-	if min(period, intervalAfter(r.new.timing, now)) < shortestDay {
-		return ""
-	}
 	after := max(now, last.at)
 	next := r.new.nextIfResumed(parser, after)
 	if first := r.new.first; first != nil && first != r.old.first {
 		next = first.at
 	}
-	if next == 0 || next-last.at >= period.Milliseconds()/2 || next == r.old.nextIfResumed(parser, after) {
+	if next == 0 || next == r.old.nextIfResumed(parser, after) {
+		return ""
+	}
+	period := intervalAfter(last.timing, last.at)
+	if next-last.at >= period.Milliseconds()/2 || min(period, intervalAfter(r.new.timing, now)) < shortestDay {
 		return ""
 	}
 	was := "was"
