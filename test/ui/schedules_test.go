@@ -81,9 +81,22 @@ func createAndEditSchedule(b *tab) {
 }
 
 func applySchedules(b *tab) {
-	b.follow(link("^Schedules$"))
-	b.follow(link("^Apply YAML$"))
-	b.fill(field("^YAML$"), "schedules:\n- {name: digest, target: orders, every: 1h}\n- {name: tick, target: orders, every: 5m}\n")
+	enter := func(names ...string) {
+		yaml := "schedules:\n"
+		for _, name := range names {
+			yaml += "- {name: " + name + ", target: orders, every: 1h}\n"
+		}
+		b.follow(link("^Schedules$"))
+		b.follow(link("^Apply YAML$"))
+		b.fill(field("^YAML$"), yaml)
+		b.fill(field("^File name$"), "jobs.yaml")
+	}
+	enter("stock-check", "settlement", "weekly-offers")
+	b.follow(button("^Preview$"))
+	b.see("file: (none) -> jobs.yaml")
+	b.follow(button("^Save$"))
+
+	enter("digest", "tick")
 	b.click(field("^Prune$"))
 	b.audit("schedules-apply")
 	b.follow(button("^Preview$"))
