@@ -15,8 +15,8 @@ import (
 
 // Admin inspects a cluster and manages topics and groups. It is safe for concurrent use.
 type Admin struct {
-	handle     *connection.Handle
-	batchLimit int64 // copied from Options.MaxDecompressedBatch
+	handle  *connection.Handle
+	options connection.Options
 }
 
 // New returns an admin client. It does not connect yet.
@@ -24,7 +24,7 @@ func New(o connection.Options) (*Admin, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	return &Admin{handle: o.Open(connection.Delivery), batchLimit: o.MaxDecompressedBatch}, nil
+	return &Admin{handle: o.Open(connection.Delivery), options: o}, nil
 }
 
 // Close fails the requests in flight and all later ones.

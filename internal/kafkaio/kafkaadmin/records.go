@@ -7,12 +7,21 @@ import (
 	"maps"
 	"slices"
 
+	"go.uber.org/zap"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
 	"delay-scheduler/internal/base/tiered"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/fetch"
 )
+
+// NewFetcher returns a fetcher of the same cluster, for background work. It has no logs or metrics.
+func (a *Admin) NewFetcher() (*fetch.Fetcher, error) {
+	o := a.options
+	o.Background = true
+	return fetch.New(fetch.Options{Options: o}, zap.NewNop(), nil)
+}
 
 // FirstRecords reads the first record at or after an offset of each partition, and omits partitions
 // without one. It returns partial results together with the first error.
@@ -48,7 +57,7 @@ func (a *Admin) EachFirstRecord(ctx context.Context, from map[string]map[int32]i
 		why[p.Topic] = cmp.Or(why[p.Topic], err)
 	}
 	a.atLeaders(ctx, m, partitions, func(ctx context.Context, c *connection.Conn, led []connection.TopicPartition) error {
-		return fetch.Conn{Conn: c}.FirstRecords(ctx, led, from, a.batchLimit, yield, fail)
+		return fetch.Conn{Conn: c}.FirstRecords(ctx, led, from, a.options.MaxDecompressedBatch, yield, fail)
 	}, fail)
 	return why
 }
@@ -94,7 +103,7 @@ func (a *Admin) readRecord(ctx context.Context, topic string, partition int32, o
 		if offset < b.Start || offset >= b.Stable {
 			return fmt.Errorf("%w: the log has offsets %d to %d", fetch.ErrNoRecord, b.Start, b.Stable-1)
 		}
-		record, err = fetch.Conn{Conn: c}.RecordAt(ctx, topic, partition, offset, a.batchLimit)
+		record, err = fetch.Conn{Conn: c}.RecordAt(ctx, topic, partition, offset, a.options.MaxDecompressedBatch)
 		return err
 	})
 	return record, err
