@@ -179,7 +179,7 @@ func (f *runFinder) judge(v *version, timing *spec.Timing, at int64) plannedRun 
 		run.objection = "the schedule was paused then"
 	case at > f.from:
 	case f.compacted:
-		run.warning = "compaction may have removed the version of that time, so the run is that of the oldest one, written on " + written
+		run.objection = "compaction may have removed the version of that time, so the run would have the value of the oldest one, written on " + written
 	case v.Start != 0 && at == first:
 		run.warning = older
 	default:

@@ -69,7 +69,7 @@ func TestForSelectsTheRunOfTheVersionThatWasInForce(t *testing.T) {
 			typed: "2026-03-05", want: "2026-03-05T09:00:07.123+01:00 20 objection: the run is older",
 		},
 		"before a deletion": {log: []logged{created, {on: "2026-02-20"}, {"2026-03-20", "20", monthly}}, typed: "2026-02-05", want: "2026-02-05T09:00:07.123+01:00 10"},
-		"compacted":         {log: []logged{{"2026-06-01", "10", monthly}}, compacted: true, typed: "2026-03-05", want: "2026-03-05T09:00:07.123+01:00 10 warning: compaction may have removed"},
+		"compacted":         {log: []logged{{"2026-06-01", "10", monthly}}, compacted: true, typed: "2026-03-05", want: "2026-03-05T09:00:07.123+01:00 10 objection: compaction may have removed"},
 	} {
 		f, err := newRunFinder(c.typed, "Europe/Berlin")
 		require.NoError(t, err, name)
