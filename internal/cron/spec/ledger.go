@@ -4,6 +4,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
@@ -24,7 +25,7 @@ type Ledger struct {
 
 	topicID string
 	parser  Parser
-	recent  recentRuns
+	past    pastRuns
 
 	marks   map[uint64]mark // by the hash of the name; most schedules have none
 	sweepAt int
@@ -64,13 +65,18 @@ type Outcome struct {
 	KeptPause bool
 	// First, if not 0, is a new schedule's first run, which is sent even if it precedes the record.
 	First int64
+	// FirstAge is how old such a run may be, or 0 if the schedule does not count as new.
+	FirstAge time.Duration
 	// From, if later than the record, is the time after which the new version applies.
 	From int64
 }
 
 // NewLedger returns a Ledger for a partition of the topic with the given id.
 func NewLedger(topicID string, quota Quota) *Ledger {
-	return &Ledger{Quota: quota, topicID: topicID, marks: map[uint64]mark{}, unrepaired: map[string]int64{}}
+	return &Ledger{
+		Quota: quota, topicID: topicID, marks: map[uint64]mark{}, unrepaired: map[string]int64{},
+		past: pastRuns{limit: max(2*quota.refusals.MaxCount, minPastRuns)},
+	}
 }
 
 // Watch makes the ledger recognise late repairs of a schedule whose earlier records it will not see.
@@ -129,10 +135,10 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 		l.setMark(hash, is)
 	}
 	if !o.Ignored {
-		l.recent.replace(hash, old.Timing, o.Timing, rec.Timestamp)
-	}
-	if o.Timing != nil && note.Repair == nil {
-		o.First, o.From = l.recent.begin(hash, old.Timing, o.Timing, rec.Timestamp)
+		past := l.past.replace(hash, old.Timing, o.Timing, rec.Timestamp)
+		if o.Timing != nil && note.Repair == nil {
+			l.past.begin(&o, past, old.Timing, rec.Timestamp)
+		}
 	}
 	return o
 }

@@ -96,18 +96,25 @@ type Gap struct {
 	Stop int64 `json:"stop,omitempty"`
 }
 
+// MayHideOriginalOf reports whether a record with this append time may be a rewrite that only looks new, because compaction has
+// removed the records before it. g may be nil.
+func (g *Gap) MayHideOriginalOf(written int64) bool {
+	return g != nil && g.Stop > 0 && written < g.To-CompactionLag.Milliseconds()
+}
+
 // Describe says what happened and what to do, for the operator.
 func (g *Gap) Describe() string {
 	const advice = "see what the targets got, and send a run that is still needed with scheduler schedules trigger"
 	if g.Stop > 0 {
-		return "runs after " + time.UnixMilli(g.Stop).UTC().Format(time.RFC3339) + " may be missing for schedules that were written or deleted between then and " +
+		return "first runs, and runs after " + time.UnixMilli(g.Stop).UTC().Format(time.RFC3339) + ", may be missing for schedules that were written or deleted between then and " +
 			time.UnixMilli(g.To).Add(-CompactionLag).UTC().Format(time.RFC3339) + ", because no scheduler ran before Kafka compacted their records: " + advice
 	}
 	period := "up to " + time.UnixMilli(g.To).UTC().Format(time.RFC3339)
 	if g.From > 0 {
 		period = "after " + time.UnixMilli(g.From).UTC().Format(time.RFC3339) + " and " + period
 	}
-	return "runs " + period + " may be missing, because the group had no usable commit, and schedule-missed does not apply to them: " + advice
+	return "runs " + period + " may be missing, as may the first runs of schedules written then, because the group had no usable commit, " +
+		"and schedule-missed does not apply to them: " + advice
 }
 
 // Encode returns the commit metadata.

@@ -25,7 +25,7 @@ func TestLatestRefusalsFitInDefaultCommitMetadata(t *testing.T) {
 	}
 	p := Progress{
 		Began: epoch, Time: epoch, Step: &Step{Until: epoch, Hash: math.MaxUint64},
-		Downtimes: slices.Repeat([]Downtime{{epoch, epoch}}, MaxDowntimes), Refusals: q.Refusals(), Gap: &Gap{epoch, epoch},
+		Downtimes: slices.Repeat([]Downtime{{epoch, epoch}}, MaxDowntimes), Refusals: q.Refusals(), Gap: &Gap{From: epoch, To: epoch},
 	}
 	require.Less(t, len(p.Encode()), 4096)
 	require.True(t, p.Refusals.Contains(first+n-1))

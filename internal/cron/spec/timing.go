@@ -234,6 +234,9 @@ func (t *Timing) Last(after, upTo int64) (at int64, ok bool) {
 		return t.run(t.runsUpTo(upTo) - 1), true
 	}
 	for at < upTo { // Binary search: the answer is always in [at, upTo], and at is the time of a run.
+		if next, ok := t.Next(at); !ok || next > upTo {
+			break
+		}
 		middle := at + (upTo-at)/2
 		if next, ok := t.Next(middle); ok && next <= upTo {
 			at = next

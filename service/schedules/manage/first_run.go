@@ -22,14 +22,15 @@ func (r *firstRun) isWaiting(p *partition, now int64) bool {
 	case r == nil:
 		return false
 	case p.progress == nil:
-		return now-r.written <= spec.FirstRunAge.Milliseconds()
+		return now-r.written <= spec.Day.Milliseconds() && !r.timing.IsStale(r.written, now)
 	}
 	return r.offset >= p.progress.Offsets.First
 }
 
 // history is like version.history. r and progress may be nil.
 func (r *firstRun) history(progress *spec.Progress, maxMissed int) (last, skipped int64) {
-	if r == nil || r.unsure || progress == nil || r.offset < progress.Offsets.Began || r.offset >= progress.Offsets.First {
+	if r == nil || r.unsure || progress == nil || r.offset < progress.Offsets.Began || r.offset >= progress.Offsets.First ||
+		r.timing.IsStale(r.written, progress.Began) {
 		return 0, 0
 	}
 	skips := func(d spec.Downtime) bool {
@@ -44,16 +45,21 @@ func (r *firstRun) history(progress *spec.Progress, maxMissed int) (last, skippe
 // checkFirstRuns returns ErrConflict if the preview shows a new schedule's first run that has since become too old to be sent.
 func (p *Plan) checkFirstRuns(now time.Time) error {
 	for _, c := range p.Changes {
-		s := &c.Schedule
-		if c.Action == create && !s.Start.IsZero() && len(s.NextRuns) > 0 && now.Sub(s.NextRuns[0]) > spec.FirstRunAge {
-			return conflictf("the first run of the schedule %.100q is now over a minute old and would not be sent, so nothing was written: choose a later start", s.Name)
+		if s := &c.Schedule; c.beginsWithStart() && now.Sub(s.NextRuns[0]) > s.firstAge {
+			return conflictf("the first run of the schedule %.100q is now over %s old and would not be sent, so nothing was written: choose a later start",
+				s.Name, duration(s.firstAge))
 		}
 	}
 	return nil
 }
 
-// RunsAtOnce reports whether the change creates a schedule whose first run has passed, and is sent now.
+// beginsWithStart reports whether the change writes a schedule that counts as new, has a start, and has a run to come.
+func (c Change) beginsWithStart() bool {
+	s := &c.Schedule
+	return (c.Action == create || c.Action == "change") && s.firstAge != 0 && !s.Start.IsZero() && len(s.NextRuns) > 0
+}
+
+// RunsAtOnce reports whether the change writes a new schedule whose first run has passed, and is sent now.
 func (c Change) RunsAtOnce() bool {
-	runs := c.Schedule.NextRuns
-	return c.Action == create && len(runs) > 0 && !c.Schedule.Start.IsZero() && !runs[0].After(wall.Now())
+	return c.beginsWithStart() && !c.Schedule.NextRuns[0].After(wall.Now())
 }

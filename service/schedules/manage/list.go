@@ -65,6 +65,8 @@ type Schedule struct {
 	Value   *recordview.Shown  `json:"value,omitempty"`
 	Headers []recordview.Shown `json:"headers,omitempty"`
 	Changes []audit.Entry      `json:"changes,omitempty"`
+
+	firstAge time.Duration
 }
 
 // RefusedChange is an invalid change of a schedule.
@@ -331,6 +333,7 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	if r := t.refusedChange(v); r != nil {
 		d.RefusedChange = &RefusedChange{At: safejson.Time(r.At).In(zone), Problem: explainProblem(r.Problem, r.Cron, r.Zone)}
 	}
+	d.firstAge = v.firstAge
 	d.Words = v.timing.Words()
 	if doubt := v.timing.Doubt(); doubt != nil {
 		d.Warning = doubt.Text

@@ -49,6 +49,7 @@ type version struct {
 	forgotten bool
 	selected  bool // its record matches the selector of load
 	first     *firstRun
+	firstAge  time.Duration // spec.Outcome.FirstAge
 	file      spec.File
 	from      int64 // spec.Outcome.From
 	// unchangedFrom is the offset of the first record that all later ones only repeat. It needs the whole records.
@@ -188,7 +189,7 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 		return nil, nil
 	}
 	v := &version{
-		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From,
+		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From, firstAge: o.FirstAge,
 		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first, file: p.ledger.File(name),
 	}
 	if p.whole(name) {

@@ -156,7 +156,10 @@ func TestF160StartOfNowIsTheNextRunAndThenTheLast(t *testing.T) {
 	require.Empty(t, warningsOf(p))
 	requireRuns(p.Changes[0].Schedule, time.Time{}, start)
 	requireRuns(f.show("a"), time.Time{}, start)
-	require.ErrorIs(t, p.checkFirstRuns(start.Add(61*time.Second)), ErrConflict)
+	require.NoError(t, p.checkFirstRuns(start.Add(spec.Day)))
+	require.ErrorIs(t, p.checkFirstRuns(start.Add(spec.Day+time.Second)), ErrConflict)
+	hourly := f.must(Request{Action: Set, Forms: []*Form{{Name: "hourly", Target: "t", Every: "1h", Start: form.Start}}})
+	require.ErrorIs(t, hourly.checkFirstRuns(start.Add(61*time.Second)), ErrConflict)
 
 	f.commit(1, spec.Progress{}) // A commit without Offsets has passed the record, and sent nothing.
 	requireRuns(f.show("a"), time.Time{}, start.Add(720*time.Hour))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -189,7 +190,7 @@ func (p *partition) gatherRuns(ctx context.Context, e *evidence, now int64) {
 
 	firstRunsFrom := now
 	if e.neverRan() {
-		firstRunsFrom = cmp.Or(runningSince, now) - spec.FirstRunAge.Milliseconds()
+		firstRunsFrom = cmp.Or(runningSince, now) - spec.Day.Milliseconds()
 	}
 	p.insist(ctx, func() (err error) {
 		e.offsets, err = p.findOffsets(ctx, 0, firstRunsFrom, e.writtenUpTo()-spec.Notice.Milliseconds())
@@ -255,10 +256,17 @@ func (p *partition) findRunningSince(ctx context.Context) int64 {
 
 // history summarises a schedule partition's log up to a time.
 type history struct {
-	versions   map[uint64]version // the latest of each schedule, without a body, by the hash of its name
-	since      int64              // no schedule is older; 0 if compaction has removed the oldest
-	lastDue    int64
-	overflowed bool // versions lacks some schedules
+	versions   map[uint64]latest // by the hash of the schedule's name
+	since      int64             // no schedule is older; 0 if compaction has removed the oldest
+	lastDue    int64             // a first run counts from when its schedule was written
+	overflowed bool              // versions lacks some schedules
+}
+
+// latest is a schedule's latest version, and its latest spec.Outcome.First with the time of that record.
+type latest struct {
+	timing              *spec.Timing
+	from, offset        int64
+	first, firstWritten int64
 }
 
 func (p *partition) readHistory(ctx context.Context, now int64) (*history, error) {
@@ -266,8 +274,8 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 	if err != nil {
 		return nil, err
 	}
-	h := &history{versions: map[uint64]version{}}
-	parser := &spec.Parser{}
+	h := &history{versions: map[uint64]latest{}}
+	ledger := spec.NewLedger(p.topicID.String(), spec.NewQuota(2*p.limits.MaxCount, math.MaxInt64, spec.Refusals{}))
 	err = p.readRange(ctx, p.topic, p.id, kafkaio.Range{From: bounds[p.id].Start, Below: bounds[p.id].Stable}, anyError, func(rec *delay.Record) {
 		if rec.Offset == 0 {
 			h.since = rec.Timestamp
@@ -283,12 +291,15 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 			h.overflowed = true
 			return
 		}
-		v := version{from: rec.Timestamp, offset: rec.Offset}
-		if _, timing, err := parser.Parse(rec); err == nil && rec.Value != nil {
-			v.timing = timing
-			if first := timing.FirstRunNear(rec.Timestamp); !known && first <= now {
-				h.lastDue = max(h.lastDue, first)
-			}
+		v := old
+		v.from, v.offset = rec.Timestamp, rec.Offset
+		o := ledger.Apply(rec, spec.InForce{Timing: old.timing, Offset: old.offset}, 0)
+		if !o.Ignored {
+			v.timing = o.Timing
+		}
+		if o.First != 0 && o.First <= now {
+			v.first, v.firstWritten = o.First, rec.Timestamp
+			h.lastDue = max(h.lastDue, o.First, min(rec.Timestamp, now))
 		}
 		h.versions[hash] = v
 	})
@@ -299,7 +310,7 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 }
 
 // noteRuns raises h.lastDue to the last run of a version that applied until the given time.
-func (h *history) noteRuns(v version, until int64) {
+func (h *history) noteRuns(v latest, until int64) {
 	if v.timing == nil {
 		return
 	}
@@ -308,15 +319,19 @@ func (h *history) noteRuns(v version, until int64) {
 	}
 }
 
-// timeOfRun returns the scheduled time of a source record that is a regular run of one of the schedules, or else 0.
+// timeOfRun returns the time, as in h.lastDue, of a source record that is a regular run of one of the schedules, or else 0.
 func (h *history) timeOfRun(rec *delay.Record) int64 {
 	at, err := strconv.ParseInt(string(delay.Find(rec.Headers, delay.HeaderScheduleTime)), 10, 64)
 	if err != nil {
 		return 0
 	}
-	_, ours := h.versions[spec.Hash(string(rec.Key))]
+	v, ours := h.versions[spec.Hash(string(rec.Key))]
 	if triggered := delay.Find(rec.Headers, delay.HeaderDelayChange) != nil; triggered || !ours {
 		return 0
+	}
+	if at == v.first { // The run's due time is the better witness if compaction has left only a rewrite of its record.
+		due, _ := strconv.ParseInt(string(delay.Find(rec.Headers, delay.HeaderDeliverAt)), 10, 64)
+		return max(at, min(due, v.firstWritten))
 	}
 	return at
 }

@@ -18,7 +18,7 @@ func (t *table) oweFirstRun(name string, v version, at, written int64) {
 	if p.Step != nil && spec.Hash(name) <= p.Step.Hash {
 		passed = p.Step.Until
 	}
-	if v.offset < p.Offsets.First || at > max(v.from, passed) {
+	if v.offset < p.Offsets.First || at > max(v.from, passed) || v.timing.IsStale(max(at, written), p.Began) {
 		return
 	}
 	t.firstRuns = append(t.firstRuns, firstRun{version: v, name: name, at: at, written: written, afterGap: t.gaps})
@@ -34,8 +34,7 @@ func (t *table) takeFirstRuns(maxRuns int) (b batch) {
 		t.replacedBytes -= int64(len(r.name)+len(r.body)) + segmentBytes
 		duringDowntime := t.step.missed && r.written > t.progress.Time && r.written <= t.step.until
 		missed := duringDowntime && r.timing.SkipsFirstRun(max(r.at, r.written), t.step.until, t.limits.MaxMissed)
-		mayBeRewrite := r.afterGap && t.step.until-r.written > spec.CompactionLag.Milliseconds()
-		if missed || mayBeRewrite {
+		if missed || r.afterGap && t.progress.Gap.MayHideOriginalOf(r.written) {
 			t.skippedFirstRuns++
 			continue
 		}

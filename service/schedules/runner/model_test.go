@@ -152,10 +152,10 @@ func (m *model) operate(name string) {
 func (m *model) registerMonthly() {
 	i := len(m.starts) - m.rng.IntN(min(len(m.starts), 3)+1)
 	if i == len(m.starts) {
-		start := m.now + 1999 - m.rng.Int64N([]int64{4000, 80_000}[m.rng.IntN(2)])
+		start := m.now + 1999 - m.rng.Int64N([]int64{4000, 80_000, 100_000_000}[m.rng.IntN(3)])
 		m.monthly = append(m.monthly, spec.Definition{Name: strconv.Itoa(i), Target: "t", Every: month, Start: start})
 		m.starts = append(m.starts, start)
-		if m.now-start > 60_000 {
+		if m.now-start > 86_400_000 {
 			m.starts[i] = 0
 		}
 	} else if d := &m.monthly[i]; m.rng.IntN(2) == 0 {

@@ -40,10 +40,12 @@ func tableOf(limits config.Schedules, progress spec.Progress, log []delay.Record
 	return t
 }
 
-func tick(name string, change func(*spec.Definition)) delay.Outgoing {
+func tick(name string, changes ...func(*spec.Definition)) delay.Outgoing {
 	d := spec.Definition{Name: name, Target: "t", Every: time.Second}
-	if change != nil {
-		change(&d)
+	for _, change := range changes {
+		if change != nil {
+			change(&d)
+		}
 	}
 	return d.Record("")
 }
