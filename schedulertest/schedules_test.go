@@ -78,3 +78,23 @@ func TestOneStepOfFourteenMonthsSendsEveryMonthlyRun(t *testing.T) {
 	require.Empty(t, s.DeadLetters())
 	require.Equal(t, start.AddDate(0, 14, 0), s.Schedules()[0].NextRun)
 }
+
+func TestCalendarDaysKeepTheirLocalTimeAndAnEarlyEndStopsThem(t *testing.T) {
+	s, producer := startWithProducer(t)
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	require.NoError(t, err)
+	start := time.Date(s.Now().Year()+2, time.January, 30, 0, 0, 0, 0, berlin)
+	stays := kafka.Schedule{Name: "ada", Days: 14, Start: start, Zone: "Europe/Berlin"}
+	leaves := stays
+	leaves.Name = "bob"
+	require.NoError(t, producer.PutSchedule(t.Context(), "orders", stays))
+	require.NoError(t, producer.PutSchedule(t.Context(), "orders", leaves))
+	leaves.End = start.Add(-time.Hour)
+	require.NoError(t, producer.PutSchedule(t.Context(), "orders", leaves))
+
+	inSummer := start.AddDate(0, 0, 10*14)
+	require.Equal(t, map[string]int{"orders": 11}, s.AdvanceTo(inSummer.Add(time.Minute)).Sent)
+	require.Empty(t, s.DeadLetters())
+	require.Equal(t, inSummer.AddDate(0, 0, 14).UTC(), s.Schedules()[0].NextRun.UTC())
+	require.Equal(t, "ended", s.Schedules()[1].State)
+}
