@@ -238,3 +238,46 @@ func TestRenamedGroupContinuesTheRunsAfterFailedLookups(t *testing.T) {
 		require.EqualValues(f, 6, groups.Hits()+source.Hits())
 	})
 }
+
+// subscribe writes a schedule whose start, and so its first run, is half a minute old.
+func (f *fixture) subscribe(name string) {
+	start := strconv.AppendInt(nil, time.Now().Add(-30*time.Second).UnixMilli(), 10)
+	testkafka.ProduceTo(f, f.broker, &kgo.Record{Topic: f.name + "-schedule", Key: []byte(name), Value: []byte{}, Headers: []kgo.RecordHeader{
+		{Key: "target-topic", Value: []byte("t")}, {Key: "schedule-every", Value: []byte("720h")}, {Key: "schedule-start", Value: start},
+	}})
+}
+
+// runUntilFirstRun runs a group until it has written and committed a schedule's first run.
+func (f *fixture) runUntilFirstRun(group, name string) {
+	f.config.Group.ID = f.name + group
+	stop := f.start()
+	f.subscribe(name)
+	f.await("-delay", func(r *kgo.Record) bool { return string(r.Key) == name })
+	stop()
+}
+
+func TestFirstRunBeforeTheLastRunIsNotLeftOutInSilence(t *testing.T) {
+	onFake(t, func(f *fixture, b *testkafka.FakeCluster) {
+		b.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		b.CreateTopic(f.name+"-delay", 1, nil)
+		f.set(0, "other", "", "87600h")
+		f.writeRun("other", time.Now().Add(-time.Second).UnixMilli())
+		f.subscribe("late")
+		f.start()
+		f.awaitTrouble(ReasonGap, "may be missing")
+	})
+}
+
+func TestStaleCommitOfAnotherGroupRepeatsNoFirstRun(t *testing.T) {
+	onFake(t, func(f *fixture, b *testkafka.FakeCluster) {
+		b.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		b.CreateTopic(f.name+"-delay", 1, nil)
+		f.runUntilFirstRun("-a", "first")
+		f.runUntilFirstRun("-b", "second")
+		f.deleteCommit()
+		f.start()
+		f.set(0, "tick", "", "1s")
+		runs := f.await("-delay", func(r *kgo.Record) bool { return string(r.Key) == "tick" })
+		require.Len(f, slices.DeleteFunc(runs, func(r *kgo.Record) bool { return string(r.Key) != "second" }), 1)
+	})
+}
