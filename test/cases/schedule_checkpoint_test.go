@@ -101,6 +101,7 @@ func TestSchedulesMissNoRunAfterARollingRestartAStopAndALostCommit(t *testing.T)
 		s.awaitNewCharges()
 		s.stopTogether(second, third)
 		s.loseCommitAndMissRuns()
+		require.Contains(t, s.cliWith([]string{s.settings}, "schedules", "list", "-o", "json"), "as of the last clean stop")
 
 		p := s.member(s.settings)
 		for name, times := range s.awaitNewCharges() {

@@ -80,6 +80,7 @@ type topic struct {
 	maxRecord  int  // 0 if unknown
 	stopped    bool // a wrong topic setting or a missing source prevents all runs
 	omitted    int  // the invalid schedules that were not kept
+	commitLost bool // a runner has run a partition, but its commit is gone and has no copy
 	warnings   []string
 	deletions  []Deletion // only of a selector's keys
 }
@@ -283,14 +284,14 @@ func (s *Service) readSettings(ctx context.Context, t *topic) {
 }
 
 func (s *Service) readProgress(ctx context.Context, t *topic) {
-	commits, err := s.admin.LastCommitted(ctx, s.config.ScheduleGroup(), t.name)
+	commits, err := s.readCommits(ctx, t)
 	oldest := wall.Now().UnixMilli()
 	for i, p := range t.partitions {
 		if err == nil {
-			p.progress, err = spec.ReadProgress(commits[t.name][int32(i)].Metadata, t.id)
+			p.progress, err = spec.ReadProgress(commits[int32(i)].Metadata, t.id)
 		}
 		if p.progress != nil {
-			p.progress.Offsets = p.progress.OffsetsOr(commits[t.name][int32(i)].Offset).Below(p.end)
+			p.progress.Offsets = p.progress.OffsetsOr(commits[int32(i)].Offset).Below(p.end)
 		}
 		if p.progress != nil && p.progress.Gap != nil && wall.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
 			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())
@@ -300,6 +301,8 @@ func (s *Service) readProgress(ctx context.Context, t *topic) {
 	switch at := time.UnixMilli(oldest); {
 	case err != nil:
 		t.warnf("last and skipped runs are unknown: %v", err)
+	case t.commitLost:
+		t.warnf("its commit is gone and has no copy, so last and skipped runs are unknown: a scheduler will report the gap")
 	case oldest == 0:
 		t.warnf("no scheduler has started on it yet, and runs begin only then")
 	case wall.Since(at) > idleAfter:
