@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// subscribe writes a monthly schedule as an application does.
-func (w *scheduleEnv) subscribe(name string, start time.Time) {
+// writeSubscription writes a monthly schedule as an application does.
+func (w *scheduleEnv) writeSubscription(name string, start time.Time) {
 	r := w.record("schedule", "a", text("schedule-every", "1mo"), text("schedule-zone", "Asia/Tokyo"), text("schedule-missed", "all"),
 		text("schedule-start", strconv.FormatInt(start.UnixMilli(), 10)), text("schedule-end", "2090-01-01T00:00:00Z"), text("tenant", "acme"))
 	r.Key = []byte(name)
@@ -46,7 +46,7 @@ func (w *scheduleEnv) firstRunOf(name string) *kgo.Record {
 
 func TestF180SetKeepsWhatItDoesNotName(t *testing.T) {
 	w, _ := newRunningSchedules(t)
-	w.subscribe("sub", time.Now().AddDate(-1, 0, 10))
+	w.writeSubscription("sub", time.Now().AddDate(-1, 0, 10))
 	due := time.Now().Add(10 * time.Second).UTC().Truncate(time.Second)
 	local := due.In(time.FixedZone("JST", 9*3600)).AddDate(-4, 0, 0).Format(time.DateTime)
 	plan := w.cliLine("schedules", "set", "sub", "--target", w.topic("a"), "--every", "1mo", "--zone", "Asia/Tokyo", "--start", local, "--yes")
@@ -64,7 +64,7 @@ func TestF179PruneDeletesOnlyTheFilesSchedules(t *testing.T) {
 	apply := func(names ...string) string {
 		return w.cliLine("schedules", "apply", "-f", w.jobFile("every: 1s", names...), "--prune", "--yes")
 	}
-	w.subscribe("sub", time.Now().AddDate(-1, 0, 10))
+	w.writeSubscription("sub", time.Now().AddDate(-1, 0, 10))
 	require.NotContains(t, apply("backup", "report"), "delete sub")
 	require.NotContains(t, apply("other-team"), "delete backup")
 	for _, h := range w.firstRunOf("report").Headers {
@@ -85,7 +85,7 @@ func TestF179PruneDeletesOnlyTheFilesSchedules(t *testing.T) {
 func TestChangeThatWouldChargeTheMonthAgainNeedsForce(t *testing.T) {
 	w, p := newRunningSchedules(t)
 	charged := time.Now().UTC().Truncate(time.Second)
-	w.subscribe("sub", charged)
+	w.writeSubscription("sub", charged)
 	w.firstRunOf("sub")
 	start := func(run time.Time) string { return run.AddDate(-4, 0, 0).Format(time.RFC3339) }
 	set := func(name string, run time.Time) []string {
@@ -106,7 +106,7 @@ func TestChangeThatWouldChargeTheMonthAgainNeedsForce(t *testing.T) {
 
 	p.stop()
 	owed := time.Now().UTC()
-	w.subscribe("owed", owed)
+	w.writeSubscription("owed", owed)
 	requireRefused(owed, set("owed", later)...)
 	again := time.Now().Add(10 * time.Second).UTC().Truncate(time.Second)
 	w.cliLine(append(set("sub", again), "--force")...)
