@@ -104,7 +104,10 @@ func (g *Gap) MayHideOriginalOf(written int64) bool {
 
 // Describe says what happened and what to do, for the operator.
 func (g *Gap) Describe() string {
-	const advice = "see what the targets got, and send a run that is still needed with scheduler schedules trigger NAME --for TIME"
+	advice := "see what the targets got, and send a run that is still needed with scheduler schedules trigger NAME --for TIME"
+	if g.To-max(g.From, g.Stop) > CompactionLag.Milliseconds() {
+		advice += "; pause again any schedule that an operator had paused and an application wrote meanwhile"
+	}
 	if g.Stop > 0 {
 		return "first runs, and runs after " + time.UnixMilli(g.Stop).UTC().Format(time.RFC3339) + ", may be missing for schedules that were written or deleted between then and " +
 			time.UnixMilli(g.To).Add(-CompactionLag).UTC().Format(time.RFC3339) + ", because no scheduler ran before Kafka compacted their records: " + advice

@@ -95,6 +95,7 @@ type shop struct {
 	network   kfake.VirtualNetwork
 	broker    *fakecluster.Cluster
 	config    *config.Config
+	compacts  bool
 	forgets   bool // the source has a retention of a week
 	customers []*ledger
 	diary     []string
@@ -105,10 +106,13 @@ type shop struct {
 	charged map[string][]charge
 	gaps    []spec.Gap
 
-	// A gap needs one of these reasons.
-	stoppedAt time.Time // the scheduler's last commit was no earlier
-	copied    bool      // it has stopped cleanly
+	// These tell whether a gap has a reason.
+	committed time.Time // when a scheduler last committed
+	copied    bool      // it has stopped cleanly since, and no run was triggered afterwards
+	compacted bool
 	mayGap    bool
+	// pauseAtRisk means that a pod has written a schedule over an operator's pause since the scheduler's last clean stop.
+	pauseAtRisk bool
 }
 
 func (s *shop) note(format string, args ...any) {
@@ -147,6 +151,7 @@ func (s *shop) operate(r Request) (err error) {
 			err = service.Apply(s.Context(), p)
 		}
 	})
+	s.copied = s.copied && (r.Action != Trigger || err != nil)
 	s.note("operator: %s %s %s: %v", r.Action, r.Name, r.For, err)
 	return err
 }
@@ -168,6 +173,7 @@ func (s *shop) produce(customers ...*ledger) {
 			out = spec.Tombstone(shopTopic, l.name)
 		}
 		writes = append(writes, write{record: out})
+		s.pauseAtRisk = s.pauseAtRisk || t.held
 	}
 	s.command(func(service *Service) {
 		_, err := service.write(s.Context(), shopTopic, writes...)
@@ -310,7 +316,7 @@ func (s *shop) startScheduler() {
 		return
 	}
 	s.note("the scheduler starts")
-	s.mayGap = s.mayGap || !s.copied && time.Since(s.stoppedAt) > 7*aDay
+	s.mayGap = s.mayGap || (!s.copied || s.compacted) && time.Since(s.committed) > 7*aDay
 	s.copied = false
 	s.wire = &wire{network: &s.network, writes: math.MaxInt}
 	sources, err := setup.NewSources(s.config)
@@ -341,11 +347,31 @@ func (s *shop) stopScheduler(crash bool) {
 	if crash {
 		s.wire.breakAfter(0)
 	} else {
-		s.copied, s.stoppedAt = true, time.Now()
+		s.copied, s.pauseAtRisk = true, false
 	}
 	s.stop()
 	s.wire = nil
 	time.Sleep(2 * time.Minute) // Its session and its transaction end.
+	gaps := len(s.gaps)
+	s.collect()
+	if len(s.gaps) > gaps && !crash {
+		s.makeUp()
+	}
+}
+
+// makeUp sends the missing runs, as the report of a gap advises.
+func (s *shop) makeUp() {
+	for _, l := range s.customers {
+		for _, c := range l.owed(s.committed) {
+			if !s.inGap(c) || s.isCharged(l, c) {
+				continue
+			}
+			err := s.operate(Request{Action: Trigger, Name: l.name, For: c.at.Format(time.RFC3339Nano)})
+			if !s.compacted && !l.current().deleted {
+				require.NoError(s, err)
+			}
+		}
+	}
 	s.collect()
 }
 
@@ -374,7 +400,7 @@ func (s *shop) collect() {
 			s.gaps = append(s.gaps, *p.Gap)
 		}
 		if p != nil && time.Since(time.UnixMilli(p.Time)) < time.Hour {
-			s.mayGap = false
+			s.mayGap, s.committed = false, time.UnixMilli(p.Time)
 		}
 	})
 }
@@ -390,9 +416,10 @@ func (s *shop) loseCommit() {
 	s.mayGap = s.mayGap || !s.copied
 }
 
-// compact lets a week pass without a change first, because the embedded broker ignores min.compaction.lag.ms.
+// compact lets a week pass without a change first, because the embedded broker ignores min.compaction.lag.ms. Only a scheduler can
+// save an operator's pause from it.
 func (s *shop) compact() {
-	up := s.rng.IntN(3) > 0
+	up := s.rng.IntN(3) > 0 || s.pauseAtRisk
 	for range 4 {
 		if up {
 			s.startScheduler()
@@ -402,7 +429,7 @@ func (s *shop) compact() {
 	}
 	s.broker.Compact()
 	s.note("the log is compacted")
-	s.mayGap = s.mayGap || !up
+	s.compacted = true
 }
 
 // passTime moves on by hours or days. A running scheduler would take too long for that, so it is stopped, and often started again
@@ -438,9 +465,9 @@ func (s *shop) step() {
 		s.deploy()
 	case n < 97:
 		s.passTime(l)
-	case n < 99:
+	case n < 99 && s.compacts:
 		s.compact()
-	default:
+	case n == 99:
 		s.loseCommit()
 	}
 }
@@ -498,7 +525,7 @@ func TestEachPeriodOfASubscriptionIsChargedOnce(t *testing.T) {
 
 func runShop(t *testing.T, seed uint64) {
 	time.Sleep(time.Until(time.Date(2027, 1, 25, 9, 0, 0, 0, time.UTC)))
-	s := &shop{T: t, rng: rand.New(rand.NewPCG(seed, 2)), config: config.Default(), charged: map[string][]charge{}, stoppedAt: time.Now()}
+	s := &shop{T: t, rng: rand.New(rand.NewPCG(seed, 2)), config: config.Default(), charged: map[string][]charge{}, committed: time.Now()}
 	var err error
 	s.broker, err = fakecluster.New(kfake.NumBrokers(1), kfake.ListenFn(s.network.Listen),
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "999999999999"}))
@@ -512,7 +539,7 @@ func runShop(t *testing.T, seed uint64) {
 			t.Log("\n" + strings.Join(s.diary, "\n"))
 		}
 	}()
-	s.forgets = s.rng.IntN(3) == 0
+	s.forgets, s.compacts = s.rng.IntN(3) == 0, s.rng.IntN(3) > 0
 	retention := map[bool]string{false: "-1", true: "604800000"}[s.forgets]
 	scheduleSettings := spec.TopicSettings()
 	scheduleSettings["retention.ms"] = "-1"
@@ -533,17 +560,6 @@ func runShop(t *testing.T, seed uint64) {
 	s.startScheduler()
 	s.stopScheduler(false)
 	owed, excused := s.audit(upTo)
-
-	// The operator follows the advice of the reported gaps.
-	for _, l := range s.customers {
-		for _, c := range l.owed(upTo) {
-			if !s.isCharged(l, c) {
-				_ = s.operate(Request{Action: Trigger, Name: l.name, For: c.at.Format(time.RFC3339Nano)})
-			}
-		}
-	}
-	s.collect()
-	_, left := s.audit(upTo)
-	t.Logf("%d charges; %d were missing in %d gaps, and %d still after triggers", owed, excused, len(s.gaps), left)
+	t.Logf("%d charges, of which %d are missing in %d gaps", owed, excused, len(s.gaps))
 	require.Greater(t, owed, excused)
 }
