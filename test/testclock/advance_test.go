@@ -99,7 +99,7 @@ func TestTopicsSayThatTheyKeepLongDelays(t *testing.T) {
 func TestDailyScheduleRunsSevenTimesInAWeek(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, d *dev) {
-		daily := schedule("daily", "24h", "schedule-start", time.Now().Add(-time.Hour).UTC().Format(time.RFC3339), "schedule-missed", "none")
+		daily := schedule("daily", "24h", "schedule-start", time.Now().Add(-day-time.Hour).UTC().Format(time.RFC3339), "schedule-missed", "none")
 		daily.Topic = "reports-schedule"
 		d.produce(daily)
 

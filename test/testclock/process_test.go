@@ -97,7 +97,7 @@ func TestOnlyDevWithTheFlagHasATestClock(t *testing.T) {
 func TestMovedClockSurvivesKillAndNeedsTheFlag(t *testing.T) {
 	t.Parallel()
 	d := start(t)
-	d.produce(delayed(0, "first", time.Hour), delayed(0, "second", 3*day), schedule("run", "24h", "schedule-start", time.Now().Add(-time.Hour).UTC().Format(time.RFC3339)))
+	d.produce(delayed(0, "first", time.Hour), delayed(0, "second", 3*day), schedule("run", "24h", "schedule-start", time.Now().Add(-day-time.Hour).UTC().Format(time.RFC3339)))
 	require.Regexp(t, `orders +3`, d.cli("dev", "advance", "2d"))
 	d.Kill()
 	config, err := os.ReadFile(d.Config)

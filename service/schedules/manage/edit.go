@@ -67,7 +67,7 @@ func (e *Edit) complete(f Form, found []*version) (*Form, error) {
 		f.RawHeaders = e.mergeHeaders(old.Headers, f.RawHeaders)
 	}
 	if d, _ := f.definition(); e.Named["start"] && !e.Named["end"] && d.End != 0 && d.Start > d.End { // Plan reports an invalid form.
-		return nil, fmt.Errorf("the start is after its end, %s, so it would have no run: give another --end, or clear it with --end ''", localTime(d.End, d.Zone))
+		return nil, fmt.Errorf("the start is after its end, %s, so it would have no run: give scheduler schedules set another --end, or --end '' to clear it", localTime(d.End, d.Zone))
 	}
 	return &f, nil
 }

@@ -292,13 +292,15 @@ func (p *partition) readHistory(ctx context.Context, now int64) (*history, error
 			return
 		}
 		v := old
-		v.from, v.offset = rec.Timestamp, rec.Offset
+		v.from = rec.Timestamp
+		v.offset = rec.Offset
 		o := ledger.Apply(rec, spec.InForce{Timing: old.timing, Offset: old.offset}, 0)
 		if !o.Ignored {
 			v.timing = o.Timing
 		}
 		if o.First != 0 && o.First <= now {
-			v.first, v.firstWritten = o.First, rec.Timestamp
+			v.first = o.First
+			v.firstWritten = rec.Timestamp
 			h.lastDue = max(h.lastDue, o.First, min(rec.Timestamp, now))
 		}
 		h.versions[hash] = v
