@@ -85,7 +85,7 @@ func TestDailySubscriptionGetsEveryRunOfADowntime(t *testing.T) {
 		due := time.Now().Add(4 * time.Second)
 		w.register("daily", text("schedule-every", "24h"), text("schedule-start", strconv.FormatInt(due.Add(-72*time.Hour).UnixMilli(), 10)))
 		want = append(want, due.UnixMilli())
-		time.Sleep(time.Until(due.Add(time.Second))) // the downtime
+		time.Sleep(time.Until(due.Add(time.Second))) //nolint:forbidigo // the downtime is the test's input
 	}
 	w.start(strings.Replace(w.settings, "max_count: 5", "missed_after: 2s", 1))
 

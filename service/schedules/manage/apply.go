@@ -55,7 +55,7 @@ func (p *Plan) CheckForce() error {
 	if len(p.NeedsForce) == 0 || p.request.Force {
 		return nil
 	}
-	return conflictf("nothing was written: %s. To go ahead all the same, tick the box in the console, set force in the API, or give scheduler schedules --force", strings.Join(p.NeedsForce, "; "))
+	return conflictf("nothing was written: %s. To go ahead all the same, run scheduler schedules again and add --force (force in the API, a tick in the console)", strings.Join(p.NeedsForce, "; "))
 }
 
 // checkUnchanged returns ErrConflict if someone has changed one of the plan's schedules since the plan was made. It reads

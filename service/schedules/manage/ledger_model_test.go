@@ -40,6 +40,10 @@ const (
 	aDay                  = 24 * time.Hour
 )
 
+func pass(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // synctest time passes at once
+}
+
 // wire is one process's network. It breaks after a number of writes, as if the process was killed.
 type wire struct {
 	network *kfake.VirtualNetwork
@@ -196,7 +200,7 @@ func (s *shop) agree(l *ledger, what string, change func(*terms)) {
 // avoidRenewal waits while a period of the customer is about to begin, because a change needs some notice.
 func (s *shop) avoidRenewal(l *ledger) {
 	if _, next := l.current().around(time.Now().Add(-time.Second)); time.Until(next) < 5*time.Second {
-		time.Sleep(time.Until(next) + time.Second)
+		pass(time.Until(next) + time.Second)
 	}
 }
 
@@ -325,11 +329,11 @@ func (s *shop) startScheduler() {
 	r, err := runner.New(s.config, s.cluster(s.wire), sources, time.Now, closers, zap.NewNop())
 	require.NoError(s, err)
 	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error)
-	go func() { done <- r.Run(ctx, context.Background()) }()
+	var running sync.WaitGroup
+	running.Go(func() { _ = r.Run(ctx, context.Background()) }) // After a crash it fails.
 	s.stop = func() {
 		cancel()
-		<-done
+		running.Wait()
 		_ = closers.Close(context.Background(), zap.NewNop())
 	}
 }
@@ -342,7 +346,7 @@ func (s *shop) stopScheduler(crash bool) {
 	if crash {
 		s.wire.breakAfter(s.rng.IntN(60))
 	}
-	time.Sleep(20 * time.Second)
+	pass(20 * time.Second)
 	s.note("the scheduler ends, by a crash: %t", crash)
 	if crash {
 		s.wire.breakAfter(0)
@@ -351,7 +355,7 @@ func (s *shop) stopScheduler(crash bool) {
 	}
 	s.stop()
 	s.wire = nil
-	time.Sleep(2 * time.Minute) // Its session and its transaction end.
+	pass(2 * time.Minute) // Its session and its transaction end.
 	gaps := len(s.gaps)
 	s.collect()
 	if len(s.gaps) > gaps && !crash {
@@ -425,7 +429,7 @@ func (s *shop) compact() {
 			s.startScheduler()
 		}
 		s.stopScheduler(false)
-		time.Sleep(43 * time.Hour)
+		pass(43 * time.Hour)
 	}
 	s.broker.Compact()
 	s.note("the log is compacted")
@@ -437,7 +441,7 @@ func (s *shop) compact() {
 func (s *shop) passTime(l *ledger) {
 	s.stopScheduler(s.rng.IntN(3) == 0)
 	_, next := l.current().around(time.Now())
-	time.Sleep(oneOf(s, s.between(time.Minute, 6*time.Hour), s.between(time.Hour, 3*aDay), min(time.Until(next)-15*time.Second, 5*aDay), 9*aDay/time.Duration(oneOf(s, 1, 9))))
+	pass(oneOf(s, s.between(time.Minute, 6*time.Hour), s.between(time.Hour, 3*aDay), min(time.Until(next)-15*time.Second, 5*aDay), 9*aDay/time.Duration(oneOf(s, 1, 9))))
 	if s.forgets {
 		s.broker.ApplyRetention()
 	}
@@ -447,7 +451,7 @@ func (s *shop) passTime(l *ledger) {
 }
 
 func (s *shop) step() {
-	time.Sleep(s.between(0, 8*time.Second))
+	pass(s.between(0, 8*time.Second))
 	if len(s.customers) == 0 || len(s.customers) < 8 && s.rng.IntN(8) == 0 {
 		l := &ledger{name: fmt.Sprint("customer-", len(s.customers))}
 		oneOf(s, s.signUp, s.signUp, s.importPaid)(l)
@@ -524,7 +528,7 @@ func TestEachPeriodOfASubscriptionIsChargedOnce(t *testing.T) {
 }
 
 func runShop(t *testing.T, seed uint64) {
-	time.Sleep(time.Until(time.Date(2027, 1, 25, 9, 0, 0, 0, time.UTC)))
+	pass(time.Until(time.Date(2027, 1, 25, 9, 0, 0, 0, time.UTC)))
 	s := &shop{T: t, rng: rand.New(rand.NewPCG(seed, 2)), config: config.Default(), charged: map[string][]charge{}, committed: time.Now()}
 	var err error
 	s.broker, err = fakecluster.New(kfake.NumBrokers(1), kfake.ListenFn(s.network.Listen),
@@ -551,7 +555,7 @@ func runShop(t *testing.T, seed uint64) {
 	s.config.Delivery = []string{"exactly-once", "at-least-once"}[seed%2]
 
 	s.startScheduler()
-	time.Sleep(20 * time.Second)
+	pass(20 * time.Second)
 	for range 200 {
 		s.step()
 	}

@@ -82,7 +82,7 @@ func TestForSelectsTheRunOfTheVersionThatWasInForce(t *testing.T) {
 			if l.value != "" {
 				rec.Value = []byte(l.value)
 				rec.Headers = []delay.Header{{Key: []byte(delay.HeaderTargetTopic), Value: []byte("orders")}}
-				for _, h := range strings.Fields(l.headers + " zone=Europe/Berlin") {
+				for h := range strings.FieldsSeq(l.headers + " zone=Europe/Berlin") {
 					key, value, _ := strings.Cut(h, "=")
 					rec.Headers = append(rec.Headers, delay.Header{Key: []byte("schedule-" + key), Value: []byte(strings.ReplaceAll(value, "_", " "))})
 				}
