@@ -1,6 +1,7 @@
 package cases
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/testing/testkafka"
 )
 
 // subscribe writes a monthly schedule, and returns its start. A zero end means none.
@@ -90,4 +93,34 @@ func TestDailySubscriptionGetsEveryRunOfADowntime(t *testing.T) {
 	w.start(strings.Replace(w.settings, "max_count: 5", "missed_after: 2s", 1))
 
 	require.Equal(t, want, w.runsOf("daily"))
+}
+
+// Some clusters allow no min.compaction.lag.ms, so the log can lose the record of a first run that is less than a day old.
+func TestEarlyCompactionRepeatsNoFirstRun(t *testing.T) {
+	w, p := newRunningSchedules(t)
+	for key, value := range map[string]string{"min.compaction.lag.ms": "0", "min.cleanable.dirty.ratio": "0.01", "segment.ms": "100"} {
+		testkafka.SetTopicConfig(t, w.broker, w.topic("schedule"), key, value)
+	}
+	start := time.Now().Add(-3 * time.Hour)
+	w.subscribe("rewritten", start, time.Time{})
+	w.subscribe("re-created", start, time.Time{})
+	require.Len(t, w.runsOf("re-created"), 1)
+	require.Contains(t, w.says("schedules delete re-created --yes"), "written;")
+	p.stop()
+
+	w.subscribe("rewritten", start, time.Time{})
+	require.Eventually(t, func() bool {
+		last := w.produce(&kgo.Record{Topic: w.topic("schedule"), Key: []byte("rolls the segment")})[0]
+		log := w.readTo("schedule", func(r *kgo.Record) bool { return r.Offset >= last.Offset })
+		return len(slices.DeleteFunc(log, func(r *kgo.Record) bool { return !strings.HasPrefix(string(r.Key), "re") })) == 2
+	}, 2*time.Minute, time.Second, "the topic is not compacted")
+	p = w.start(w.settings)
+	w.runsOf("tick")
+	w.subscribe("re-created", start, time.Time{})
+	w.subscribe("new", start, time.Time{})
+
+	for _, name := range []string{"rewritten", "re-created", "new"} {
+		require.Equal(t, []int64{start.UnixMilli()}, w.runsOf(name), name)
+	}
+	require.Contains(t, p.logText(t), "a late first run is not sent")
 }

@@ -37,6 +37,12 @@ func ShortCompactionLag(settings map[string]string) string {
 	return ""
 }
 
+// CompactionLagOf returns how many ms after a change a topic certainly still has the replaced record.
+func CompactionLagOf(settings map[string]string) int64 {
+	lag, _ := strconv.ParseInt(settings["min.compaction.lag.ms"], 10, 64) // A cluster that does not state it promises none.
+	return lag
+}
+
 // TopicFaults is like CheckTopic, but leaves out ShortCompactionLag.
 func TopicFaults(settings map[string]string) (problems []string, stops bool) {
 	want := TopicSettings()

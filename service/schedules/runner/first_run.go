@@ -11,6 +11,31 @@ type firstRun struct {
 	afterGap    bool // compaction may have removed an earlier record
 }
 
+// hiddenRuns has the names that may have had a run from a record which compaction removed before the log was read. It stays empty
+// unless the topic's min.compaction.lag.ms is short.
+type hiddenRuns struct {
+	writtenUpTo   int64           // the commit's time when the read began
+	compactedUpTo int64           // a record that was appended later has removed none
+	names         map[uint64]bool // by hash
+	withheld      []int64         // the offsets of the schedules whose first run was left out, until they are logged
+}
+
+// note takes a record that follows a hole in the log, and no version of its name.
+func (h *hiddenRuns) note(name string, written int64, limit int) {
+	if written >= h.compactedUpTo || written < h.writtenUpTo-spec.Day.Milliseconds() || len(h.names) >= limit {
+		return
+	}
+	if h.names == nil {
+		h.names = map[uint64]bool{}
+	}
+	h.names[spec.Hash(name)] = true
+}
+
+// mayInclude reports whether a first run that is more than spec.FirstRunAge older than its record may have been written before.
+func (h *hiddenRuns) mayInclude(name string, at, written int64) bool {
+	return written-at > spec.FirstRunAge.Milliseconds() && at <= h.writtenUpTo && h.names[spec.Hash(name)]
+}
+
 // oweFirstRun takes the first run of a new schedule, whose record was appended at the time written.
 func (t *table) oweFirstRun(name string, v version, at, written int64) {
 	p := &t.progress
@@ -19,6 +44,10 @@ func (t *table) oweFirstRun(name string, v version, at, written int64) {
 		passed = p.Step.Until
 	}
 	if v.offset < p.Offsets.First || at > max(v.from, passed) || v.timing.IsStale(max(at, written), p.Began) {
+		return
+	}
+	if t.hidden.mayInclude(name, at, written) {
+		t.hidden.withheld = append(t.hidden.withheld, v.offset)
 		return
 	}
 	t.firstRuns = append(t.firstRuns, firstRun{version: v, name: name, at: at, written: written, afterGap: t.gaps})

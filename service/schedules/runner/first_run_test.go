@@ -161,3 +161,25 @@ func TestRecordsThatAnOlderReleaseHasReadAboveItsCommitAreFinished(t *testing.T)
 		}
 	})
 }
+
+func TestLateFirstRunIsWithheldOnlyIfCompactionMayHideIt(t *testing.T) {
+	const hour = 3_600_000
+	for name, tt := range map[string]struct {
+		offset, start, committed, compacted int64
+		runs                                int
+	}{
+		"may be a rewrite":     {offset: 1, start: -hour, committed: -1000, compacted: 1},
+		"no hole":              {start: -hour, committed: -1000, compacted: 1, runs: 1},
+		"too young to compact": {offset: 1, start: -hour, committed: -1000, runs: 1},
+		"after the commit":     {offset: 1, start: -hour, committed: -hour - 1, compacted: 1, runs: 1},
+		"not late":             {offset: 1, start: -60_000, committed: -1000, compacted: 1, runs: 1},
+	} {
+		table := newTable(modelLimits, "source", spec.Progress{Time: epoch + tt.committed})
+		table.hidden = hiddenRuns{writtenUpTo: epoch + tt.committed, compactedUpTo: epoch + tt.compacted}
+		rec := logOf(tick("a", monthlyFrom(epoch+tt.start)))[0]
+		rec.Offset = tt.offset
+		require.Nil(t, table.apply(&rec, epoch))
+		require.Len(t, table.firstRuns, tt.runs, name)
+		require.Len(t, table.hidden.withheld, 1-tt.runs, name)
+	}
+}

@@ -49,6 +49,7 @@ type state struct {
 	deleted   bool        // the brokers no longer know the topic
 	settings  string      // what is wrong with the topic's settings
 	warning   string      // the last logged warning about those settings
+	lag       int64       // the topic's spec.CompactionLagOf
 	twice     int         // how many schedule names are in more than one partition
 	letters   string      // why dead letters cannot be written
 	left      starts.Left // the group to which the topic is left

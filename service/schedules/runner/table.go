@@ -83,6 +83,7 @@ type table struct {
 	firstRuns     []firstRun // in the order of their records
 	// skippedFirstRuns counts those that a downtime has left out, until the downtime's step reports them.
 	skippedFirstRuns int64
+	hidden           hiddenRuns
 	// refused has the name hashes of up to MaxCount schedules that do not run. The value is true if the schedule is over
 	// schedules.max_count or max_bytes, and false if it is invalid.
 	refused map[uint64]bool
@@ -130,6 +131,9 @@ func (t *table) apply(rec *delay.Record, from int64) *delay.Refusal {
 		d := &o.Definition
 		e.size = int32(d.Size())
 		v.body = delay.Pack(&delay.Record{Key: []byte(d.Target), Value: d.Value, Headers: d.Headers}, nil, nil)
+	}
+	if t.gaps && e.timing == nil {
+		t.hidden.note(e.name, from, 2*t.limits.MaxCount)
 	}
 	if o.First != 0 {
 		t.oweFirstRun(e.name, v, o.First, from)

@@ -85,6 +85,7 @@ func (p *partition) checkSettings(ctx context.Context) bool {
 		s.deleted = false
 		s.settings = detail
 		s.stopped = stops
+		s.lag = spec.CompactionLagOf(all[p.topic])
 	})
 	return true
 }
