@@ -22,7 +22,7 @@ func (r *firstRun) isWaiting(p *partition, now int64) bool {
 	case r == nil:
 		return false
 	case p.progress == nil:
-		return now-r.written <= spec.Day.Milliseconds() && !r.timing.IsStale(r.written, now)
+		return now-r.written <= spec.Day.Milliseconds() && !r.timing.MissesFirstStart(r.written, now)
 	}
 	return r.offset >= p.progress.Offsets.First
 }
@@ -30,7 +30,7 @@ func (r *firstRun) isWaiting(p *partition, now int64) bool {
 // history is like version.history. r and progress may be nil.
 func (r *firstRun) history(progress *spec.Progress, maxMissed int) (last, skipped int64) {
 	if r == nil || r.unsure || progress == nil || r.offset < progress.Offsets.Began || r.offset >= progress.Offsets.First ||
-		r.timing.IsStale(r.written, progress.Began) {
+		r.timing.MissesFirstStart(r.written, progress.Began) {
 		return 0, 0
 	}
 	skips := func(d spec.Downtime) bool {

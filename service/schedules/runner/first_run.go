@@ -43,7 +43,7 @@ func (t *table) oweFirstRun(name string, v version, at, written int64) {
 	if p.Step != nil && spec.Hash(name) <= p.Step.Hash {
 		passed = p.Step.Until
 	}
-	if v.offset < p.Offsets.First || at > max(v.from, passed) || v.timing.IsStale(max(at, written), p.Began) {
+	if v.offset < p.Offsets.First || at > max(v.from, passed) || v.timing.MissesFirstStart(max(at, written), p.Began) {
 		return
 	}
 	if t.hidden.mayInclude(name, at, written) {

@@ -61,6 +61,7 @@ func TestFirstRun(t *testing.T) {
 		"paused, but paid":          {log: []delay.Outgoing{from(-10 * day), pausedFrom(-10 * day), from(-5)}},
 		"an operator's pause":       {log: []delay.Outgoing{byOperator(pausedFrom(5*day), "pause"), from(-5)}},
 		"before the first start":    {log: []delay.Outgoing{from(-5)}, began: hour, committed: hour, now: hour, want: []int64{-5}},
+		"none at the first start":   {log: []delay.Outgoing{with(-5, month, "none")}, began: hour, committed: hour, now: hour},
 		"stale at the first start":  {log: []delay.Outgoing{with(-5, time.Hour, "")}, began: hour, committed: hour, now: hour},
 		"just ahead":                {log: []delay.Outgoing{from(1000)}, want: []int64{1000}},
 		"before the commit's time":  {log: []delay.Outgoing{from(1000)}, committed: 1500, want: []int64{1000}},
