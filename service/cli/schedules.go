@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/maxprocs"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/pending"
@@ -138,6 +139,7 @@ func newScheduleChange(c *cobra.Command, request func(args []string) (manage.Req
 	command.DryRunFlag(c, &dryRun)
 	author.Add(c)
 	return newScheduleCommand(c, func(s *scheduleCommand, args []string) error {
+		defer maxprocs.CollectEarly()()
 		r, err := request(args)
 		if err != nil {
 			return command.Usage(err)

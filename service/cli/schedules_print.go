@@ -191,7 +191,7 @@ func printScheduleOutcome(w io.Writer, p *manage.Plan) {
 		fmt.Fprintln(w, "the run was written")
 	default:
 		fmt.Fprintf(w, "written; it applies to every run that is scheduled %v or more from now\n", spec.Notice)
-		if slices.ContainsFunc(p.Changes, manage.Change.RunsAtOnce) {
+		if slices.ContainsFunc(p.Changes, (*manage.Change).RunsAtOnce) {
 			fmt.Fprintln(w, "a new schedule's first run that has passed is sent now")
 		}
 	}

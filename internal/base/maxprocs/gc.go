@@ -11,6 +11,7 @@ const (
 	// gcHeadroom is how much a small heap may grow between two collections. The runtime's memory limit still applies.
 	gcHeadroom       = 48 << 20
 	defaultGCPercent = 100
+	earlyGCPercent   = 60
 	// maxGCPercent is needed because the runtime also scales its minimum heap size by GOGC.
 	maxGCPercent = 400
 	// minHeap is that minimum at the default GOGC.
@@ -27,6 +28,13 @@ func setGCPercent(percent int) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(percent)
 	}
+}
+
+// CollectEarly lets the heap grow by less than Go's default, until stop is called. It is for a command that builds a large result,
+// which FollowHeap would scan so often that it doubles the CPU time.
+func CollectEarly() (stop func()) {
+	setGCPercent(earlyGCPercent)
+	return func() { setGCPercent(defaultGCPercent) }
 }
 
 // liveHeap returns the bytes that the last collection found in use.

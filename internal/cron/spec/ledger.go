@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"unique"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
@@ -30,6 +31,8 @@ type Ledger struct {
 	marks   map[uint64]mark // by the hash of the name; most schedules have none
 	sweepAt int
 	refused int // the number of marks with a refused change
+	// files has the marks of applied files, by the hash of the name. It is apart from marks, because every schedule may have one.
+	files map[uint64]unique.Handle[File]
 	// unrepaired has, by name, the offset from which the records differ from the version in force.
 	unrepaired map[string]int64
 	repairedAt int64 // the append time of the latest record that took a name out of unrepaired
@@ -40,11 +43,10 @@ type mark struct {
 	basis   int64         // the offset of the latest record that is no repair
 	pause   []audit.Entry // the operators' changes, if one of them has paused the schedule
 	refused *RefusedChange
-	file    File
 }
 
 // lasts reports whether the mark has something that a repair must write again.
-func (m mark) lasts() bool { return m.pause != nil || m.refused != nil || m.file != File{} }
+func (m mark) lasts() bool { return m.pause != nil || m.refused != nil }
 
 // InForce is the version of a schedule that applies before a record. Timing is nil if there is no valid one.
 type InForce struct {
@@ -74,7 +76,7 @@ type Outcome struct {
 // NewLedger returns a Ledger for a partition of the topic with the given id.
 func NewLedger(topicID string, quota Quota) *Ledger {
 	return &Ledger{
-		Quota: quota, topicID: topicID, marks: map[uint64]mark{}, unrepaired: map[string]int64{},
+		Quota: quota, topicID: topicID, marks: map[uint64]mark{}, files: map[uint64]unique.Handle[File]{}, unrepaired: map[string]int64{},
 		past: pastRuns{limit: max(2*quota.refusals.MaxCount, minPastRuns)},
 	}
 }
@@ -101,7 +103,10 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 		l.Quota.Release(old.Size)
 	}
 	o := l.admit(rec)
-	changes := operatorChanges(rec.Headers)
+	var changes []audit.Entry
+	if was.pause != nil || o.Definition.Paused { // They matter only to a pause, and decoding them is slow.
+		changes = operatorChanges(rec.Headers)
+	}
 	copied := changes != nil && slices.Contains(was.pause, changes[len(changes)-1]) // An operator would have added an entry.
 	byProducer := (changes == nil || copied) && note.Repair == nil
 	stops := o.Refusal != nil && old.Timing != nil
@@ -110,22 +115,22 @@ func (l *Ledger) Apply(rec *delay.Record, old InForce, repairFrom int64) Outcome
 	case repairable && stops:
 		l.Quota.keep(old.Size)
 		is.pause = was.pause
-		is.file = was.file
 		is.refused = l.refusedChange(rec, &o)
 		o = Outcome{Ignored: true, Refusal: o.Refusal}
 		l.needRepair(rec)
 	case repairable && byProducer && o.Timing != nil && was.pause != nil:
 		is.pause = was.pause
-		is.file = note.File
+		l.setFile(hash, note.File)
 		o.KeptPause = true
 		o.Definition.Paused = true
 		o.Timing, _ = l.parser.timing(&o.Definition) // Ignore the error: the same expression has just been parsed.
 		l.needRepair(rec)
 	case o.Timing == nil:
+		delete(l.files, hash)
 		l.repaired(rec)
 	default:
 		is.refused = note.Refused
-		is.file = note.File
+		l.setFile(hash, note.File)
 		if o.Timing.paused && !note.ProducersPause {
 			is.pause = changes
 		}
@@ -190,6 +195,14 @@ func (l *Ledger) setMark(hash uint64, m mark) {
 	l.sweepAt = len(l.marks) + markedFor/2
 }
 
+func (l *Ledger) setFile(hash uint64, file File) {
+	if file == (File{}) {
+		delete(l.files, hash)
+	} else {
+		l.files[hash] = unique.Make(file)
+	}
+}
+
 func (l *Ledger) needRepair(rec *delay.Record) {
 	if !l.NeedsRepair(string(rec.Key)) {
 		l.unrepaired[string(rec.Key)] = rec.Offset
@@ -221,7 +234,7 @@ func (l *Ledger) Repair(name string, d *Definition) delay.Outgoing {
 	if d != nil {
 		out = audit.Write(d.Record(""), m.pause...)
 	}
-	return withNote(out, note{Repair: &repair{TopicID: l.topicID, After: m.basis}, Refused: m.refused, File: m.file})
+	return withNote(out, note{Repair: &repair{TopicID: l.topicID, After: m.basis}, Refused: m.refused, File: l.File(name)})
 }
 
 // RepairFrom returns the lowest offset that a later read must still treat as repairable, given the next offset to read and the
@@ -257,7 +270,12 @@ func (l *Ledger) OperatorsPause(name string) (_ audit.Entry, paused bool) {
 }
 
 // File returns the mark of the file that the version in force is from.
-func (l *Ledger) File(name string) File { return l.marks[Hash(name)].file }
+func (l *Ledger) File(name string) File {
+	if file, marked := l.files[Hash(name)]; marked {
+		return file.Value()
+	}
+	return File{}
+}
 
 // RefusedChange returns the schedule's last change if that was refused and an earlier version is in force, or nil.
 func (l *Ledger) RefusedChange(name string) *RefusedChange { return l.marks[Hash(name)].refused }

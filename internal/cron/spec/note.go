@@ -105,7 +105,7 @@ func withNote(out delay.Outgoing, n note) delay.Outgoing {
 	n.Sum = checksum(out.Key, out.Value, out.Headers)
 	text, _ := json.Marshal(encodedNote{n}) // Marshalling strings and numbers cannot fail.
 	others := slices.DeleteFunc(slices.Clone(out.Headers), isNote)
-	out.Headers = slices.Insert(others, 0, delay.Header{Key: []byte(delay.HeaderDelayChange), Value: text})
+	out.Headers = slices.Concat([]delay.Header{{Key: []byte(delay.HeaderDelayChange), Value: text}}, others)
 	return out
 }
 

@@ -58,7 +58,7 @@ type editorView struct {
 // remembers the responses to posts.
 type preview struct {
 	Topic, Digest              string
-	Changes                    []manage.Change
+	Changes                    []*manage.Change
 	Counts                     map[string]int // by action
 	Unchanged, Unlisted        int
 	Warnings, Left, NeedsForce []string

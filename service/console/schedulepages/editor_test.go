@@ -44,12 +44,12 @@ func newFixture(t *testing.T, mask ...string) fixture {
 }
 
 // set writes schedules as another user. It returns no changes if they were already stored exactly so.
-func (f fixture) set(forms ...*manage.Form) []manage.Change {
+func (f fixture) set(forms ...*manage.Form) []*manage.Change {
 	return f.apply("", forms...)
 }
 
 // apply is set for the schedules of a file.
-func (f fixture) apply(file string, forms ...*manage.Form) []manage.Change {
+func (f fixture) apply(file string, forms ...*manage.Form) []*manage.Change {
 	request := manage.Request{Action: manage.Set, By: "ann", File: file, Forms: forms}
 	plan, err := f.service.ChangeSchedules(f.t.Context(), pendingservice.Caller{Trusted: true}, request, false)
 	require.NoError(f.t, err)

@@ -10,7 +10,7 @@ import (
 
 func TestTypedHeaderLosesItsSpacesAndStoredOneKeepsThem(t *testing.T) {
 	f := newFixture(t)
-	stored := func(headers map[string]string) []manage.Change {
+	stored := func(headers map[string]string) []*manage.Change {
 		return f.set(&manage.Form{Name: "a", Target: "orders", Every: "1h", Headers: headers})
 	}
 	f.confirm(f.send(f.Get(setRoute), "name", "a", "target", "orders", "every", "1h", "headers", " customer = c9 \nnote = two words"))

@@ -35,23 +35,36 @@ func (d Difference) String() string {
 }
 
 // differences returns the names of the fields in which two records of a schedule differ. A nil record counts as a tombstone.
-func differences(a, b *delay.Record) []string { return differencesBy(new(spec.Parser), a, b) }
-
-// differencesBy is differences for many schedules, whose cron expressions the parser then reads only once.
-func differencesBy(parser *spec.Parser, a, b *delay.Record) (fields []string) {
+func differences(a, b *delay.Record) []string {
 	if gone := func(r *delay.Record) bool { return r == nil || r.Value == nil }; gone(a) && gone(b) {
 		return nil
 	} else if gone(a) || gone(b) {
 		return []string{"existence"}
 	}
-	x, _, xErr := parser.Parse(a)
-	y, _, yErr := parser.Parse(b)
+	var parser spec.Parser
+	return parse(&parser, a, spec.FileOf(a)).differences(parse(&parser, b, spec.FileOf(b)))
+}
+
+// comparand is what a record says about its schedule. An invalid one has what could be read.
+type comparand struct {
+	spec.Definition
+
+	problem error
+	file    spec.File
+}
+
+func parse(parser *spec.Parser, rec *delay.Record, file spec.File) *comparand {
+	d, _, problem := parser.Parse(rec)
+	return &comparand{d, problem, file}
+}
+
+func (x *comparand) differences(y *comparand) (fields []string) {
 	add := func(field string, same bool) {
 		if !same {
 			fields = append(fields, field)
 		}
 	}
-	add("validity", fmt.Sprint(xErr) == fmt.Sprint(yErr))
+	add("validity", fmt.Sprint(x.problem) == fmt.Sprint(y.problem))
 	add("target", x.Target == y.Target)
 	add("cron", x.Cron == y.Cron)
 	add("every", x.Every == y.Every && x.Days == y.Days && x.Months == y.Months)
@@ -63,7 +76,7 @@ func differencesBy(parser *spec.Parser, a, b *delay.Record) (fields []string) {
 	add("paused", x.Paused == y.Paused)
 	add("value", bytes.Equal(x.Value, y.Value))
 	add("headers", slices.EqualFunc(x.Headers, y.Headers, sameHeader))
-	add("file", spec.FileOf(a) == spec.FileOf(b))
+	add("file", x.file == y.file)
 	return fields
 }
 
@@ -72,16 +85,10 @@ func sameHeader(g, h delay.Header) bool {
 }
 
 // showDifferences returns the old and new texts of those fields that have one.
-func (s *Service) showDifferences(p *Plan, fields []string, old, next *delay.Record) (shown []Difference) {
-	x, _, _ := p.parser.Parse(old) // Ignore the error: an invalid schedule shows what could be read.
-	y, _, _ := p.parser.Parse(next)
+func (s *Service) showDifferences(fields []string, old, next *comparand) (shown []Difference) {
 	for _, field := range fields {
-		before := s.showField(field, &x, &y)
-		after := s.showField(field, &y, &x)
-		if field == "file" {
-			before = s.fileName(spec.FileOf(old))
-			after = s.fileName(spec.FileOf(next))
-		}
+		before := s.showField(field, old, next)
+		after := s.showField(field, next, old)
 		if before+after != "" {
 			shown = append(shown, Difference{field, excerpt(before, after), excerpt(after, before)})
 		}
@@ -90,14 +97,14 @@ func (s *Service) showDifferences(p *Plan, fields []string, old, next *delay.Rec
 }
 
 // showField formats a field of d. It leaves out the headers that other has too.
-func (s *Service) showField(field string, d, other *spec.Definition) string {
+func (s *Service) showField(field string, d, other *comparand) string {
 	switch field {
 	case "target":
 		return d.Target
 	case "cron":
 		return d.Cron
 	case "every":
-		return interval(d)
+		return interval(&d.Definition)
 	case "zone":
 		return d.Zone
 	case "start":
@@ -110,6 +117,8 @@ func (s *Service) showField(field string, d, other *spec.Definition) string {
 		return duration(d.Jitter)
 	case "paused":
 		return strconv.FormatBool(d.Paused)
+	case "file":
+		return s.fileName(d.file)
 	case "value", "headers":
 		_, value, headers := recordview.Show(s.mask, &delay.Record{Key: []byte(d.Name), Value: d.Value, Headers: d.Headers})
 		if field == "value" {

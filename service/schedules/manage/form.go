@@ -54,7 +54,10 @@ type Form struct {
 var calendarWords = map[string]string{"daily": "1d", "weekly": "1w", "monthly": "1mo", "quarterly": "3mo", "yearly": "1y", "annually": "1y"}
 
 // definition converts the form to a spec.Definition, with the same validation as the scheduler applies.
-func (f *Form) definition() (d spec.Definition, err error) {
+func (f *Form) definition() (spec.Definition, error) { return f.definitionBy(new(spec.Parser)) }
+
+// definitionBy is definition for many forms, whose cron expressions and zones the parser then reads only once.
+func (f *Form) definitionBy(parser *spec.Parser) (d spec.Definition, err error) {
 	if f.Name == "" {
 		return d, errors.New("it has no name: add one")
 	}
@@ -103,7 +106,7 @@ func (f *Form) definition() (d spec.Definition, err error) {
 			rec.Headers = append(rec.Headers, delay.Header{Key: []byte(h[0]), Value: []byte(h[1])})
 		}
 	}
-	d, _, err = new(spec.Parser).Parse(rec)
+	d, _, err = parser.Parse(rec)
 	return d, err
 }
 

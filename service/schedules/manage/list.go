@@ -313,8 +313,8 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 		Topic: t.name, Name: s.printed(v), Partition: v.partition, State: v.state(now), Target: v.Target, Cron: v.Cron, Every: interval(&v.Definition),
 		Zone: cmp.Or(v.Zone, "UTC"), Start: at(v.Start), End: at(v.End), Missed: string(cmp.Or(v.Missed, v.timing.Missed())), Jitter: duration(v.Jitter),
 	}
-	if v.file.Name != "" {
-		d.File = s.fileName(v.file)
+	if file := t.fileOf(v); file.Name != "" {
+		d.File = s.fileName(file)
 	}
 	for _, other := range found[1:] {
 		d.AlsoIn = append(d.AlsoIn, other.partition)

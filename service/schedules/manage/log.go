@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unique"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wall"
@@ -50,8 +51,7 @@ type version struct {
 	selected  bool // its record matches the selector of load
 	first     *firstRun
 	firstAge  time.Duration // spec.Outcome.FirstAge
-	file      spec.File
-	from      int64 // spec.Outcome.From
+	from      int64         // spec.Outcome.From
 	// unchangedFrom is the offset of the first record that all later ones only repeat. It needs the whole records.
 	unchangedFrom int64
 }
@@ -191,7 +191,7 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	}
 	v := &version{
 		Definition: o.Definition, timing: o.Timing, problem: problem, size: o.Definition.Size(), from: o.From, firstAge: o.FirstAge,
-		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first, file: p.ledger.File(name),
+		partition: p.index, offset: rec.Offset, written: rec.Timestamp, periods: old.periods, first: old.first,
 	}
 	if p.whole(name) {
 		inForce := *rec
@@ -204,6 +204,9 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	if repeats(old.record, v.record) {
 		v.unchangedFrom = old.unchangedFrom
 	}
+	v.Name = name // These texts are shared, so that a full topic fits setup.ScheduleSearchMemory.
+	v.Target = unique.Make(v.Target).Value()
+	v.Zone = unique.Make(v.Zone).Value()
 	v.Value = nil
 	v.Headers = nil
 	if o.First != 0 && o.First <= rec.Timestamp {

@@ -88,11 +88,11 @@ type Change struct {
 
 // Plan lists the changes of a Request. Service.Apply makes them.
 type Plan struct {
-	Topic     string   `json:"topic"`
-	Changes   []Change `json:"changes"`
-	Unchanged int      `json:"unchanged"`
-	Written   bool     `json:"written"`
-	Warnings  []string `json:"warnings,omitempty"`
+	Topic     string    `json:"topic"`
+	Changes   []*Change `json:"changes"`
+	Unchanged int       `json:"unchanged"`
+	Written   bool      `json:"written"`
+	Warnings  []string  `json:"warnings,omitempty"`
 	// Left describes the schedules that a prune does not delete, by who wrote them.
 	Left []string `json:"left,omitempty"`
 	// NeedsForce says why Apply refuses the plan without Request.Force.
@@ -161,7 +161,7 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 			return nil, &OutdatedError{Current: current}
 		}
 	}
-	p := &Plan{Topic: t.name, Changes: []Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
+	p := &Plan{Topic: t.name, Changes: []*Change{}, request: r, topic: t, now: wall.Now().UnixMilli()}
 	switch {
 	case r.Selection != nil:
 		err = s.planSelected(p, sel)
@@ -204,9 +204,11 @@ func (r *Request) validate() (definitions []spec.Definition, wanted map[string]b
 		return nil, nil, invalidf("there are no schedules to apply: if that is intended, use scheduler schedules apply --allow-empty (allow_empty in the API)")
 	}
 	var problems []error
+	var parser spec.Parser
 	wanted = map[string]bool{}
+	definitions = make([]spec.Definition, 0, len(r.Forms))
 	for i, f := range r.Forms {
-		d, err := cmp.Or(f, &Form{}).definition()
+		d, err := cmp.Or(f, &Form{}).definitionBy(&parser)
 		if err == nil && wanted[d.Name] {
 			err = errors.New("the name is used twice: rename one")
 		}
@@ -269,12 +271,13 @@ func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 	out := d.Record(p.Topic)
 	found := p.topic.find(d.Name)
 	old := &version{partition: delay.Placement{}.Partition(out.Key, int32(len(p.topic.partitions)))}
-	change := Change{Action: create}
+	change := &Change{Action: create}
 	if found != nil {
 		old = found[0]
-		next := recordOf(spec.WithFile(out, p.fileAfter(old)))
-		change = Change{Action: "change", Fields: differencesBy(&p.parser, old.record, next), replaced: found}
-		change.Differences = s.showDifferences(p, change.Fields, old.record, next)
+		before := parse(&p.parser, old.record, p.topic.fileOf(old))
+		after := parse(&p.parser, recordOf(out), p.fileAfter(old))
+		change = &Change{Action: "change", Fields: before.differences(after), replaced: found}
+		change.Differences = s.showDifferences(change.Fields, before, after)
 		for _, other := range found[1:] {
 			p.remove(other)
 			change.Fields = append(change.Fields, fmt.Sprintf("deletes its copy in partition %d", other.partition))
@@ -298,7 +301,7 @@ func (s *Service) planSet(p *Plan, f *Form, d *spec.Definition) error {
 
 // planVersion adds to the plan the write of out, which replaces the schedule old. It fails if out is too large,
 // invalid or over a limit.
-func (s *Service) planVersion(p *Plan, change Change, old *version, out delay.Outgoing) error {
+func (s *Service) planVersion(p *Plan, change *Change, old *version, out delay.Outgoing) error {
 	size := recordOverhead + len(out.Key) + len(out.Value)
 	out = spec.WithFile(p.sign(out, old.record), p.fileAfter(old))
 	if change.keepsProducersPause {
@@ -336,7 +339,7 @@ func (p *Plan) simulate(partition int32, out delay.Outgoing) (*version, error) {
 }
 
 func (s *Service) planDelete(p *Plan, found []*version) {
-	p.Changes = append(p.Changes, Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns), replaced: found})
+	p.Changes = append(p.Changes, &Change{Action: Delete, Schedule: s.describe(p.topic, found, p.now, shownRuns), replaced: found})
 	for _, v := range found {
 		p.remove(v)
 	}
@@ -391,7 +394,7 @@ func (s *Service) planAction(p *Plan, found []*version) error {
 			continue
 		}
 		d.Paused = action == Pause
-		if err := s.planVersion(p, Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
+		if err := s.planVersion(p, &Change{Action: action, replaced: []*version{v}}, v, d.Record(p.Topic)); err != nil {
 			return invalidf("cannot %s the schedule %.100q: %w", action, s.printed(v), err)
 		}
 	}

@@ -29,6 +29,9 @@ func (r *Request) checkFile() error {
 	return nil
 }
 
+// fileOf returns the mark of a version that is in force.
+func (t *topic) fileOf(v *version) spec.File { return t.partitions[v.partition].ledger.File(v.Name) }
+
 // identifyFile returns the mark of the request's file. Two teams' files may have one name, and one file is applied from many
 // directories. So a file continues the mark with its name that its schedules have. If they have none or several, or its own
 // place has another, it takes the mark of its place.
@@ -41,8 +44,8 @@ func (p *Plan) identifyFile(wanted map[string]bool) spec.File {
 	candidates := map[spec.File]bool{}
 	for _, part := range p.topic.partitions {
 		for name, v := range part.versions {
-			if v.file == own || v.file.Name == r.File && wanted[name] {
-				candidates[v.file] = true
+			if file := p.topic.fileOf(v); file == own || file.Name == r.File && wanted[name] {
+				candidates[file] = true
 			}
 		}
 	}
@@ -56,7 +59,7 @@ func (p *Plan) identifyFile(wanted map[string]bool) spec.File {
 func (p *Plan) fileAfter(old *version) spec.File {
 	r := &p.request
 	if r.File == "" || r.File == Unnamed && !r.Prune && old.record != nil {
-		return old.file
+		return p.topic.fileOf(old)
 	}
 	return p.file
 }
@@ -69,7 +72,7 @@ func (s *Service) planPrune(p *Plan, wanted map[string]bool) {
 			continue
 		}
 		found := p.topic.find(name)
-		if i := slices.IndexFunc(found, func(v *version) bool { return v.file != p.file }); i >= 0 {
+		if i := slices.IndexFunc(found, func(v *version) bool { return p.topic.fileOf(v) != p.file }); i >= 0 {
 			writer := s.writerOf(p, found[i])
 			left[writer] = append(left[writer], found[i])
 		} else {
@@ -93,13 +96,13 @@ func (s *Service) planPrune(p *Plan, wanted map[string]bool) {
 }
 
 func (s *Service) writerOf(p *Plan, v *version) string {
-	switch {
-	case v.file.Name == Unnamed:
+	switch file := p.topic.fileOf(v); {
+	case file.Name == Unnamed:
 		return "an apply without a file's name"
-	case v.file.Name == p.file.Name:
-		return "what may be another file named " + s.fileName(v.file)
-	case v.file.Name != "":
-		return "the file " + s.fileName(v.file)
+	case file.Name == p.file.Name:
+		return "what may be another file named " + s.fileName(file)
+	case file.Name != "":
+		return "the file " + s.fileName(file)
 	case len(audit.Of(v.record.Headers)) > 0:
 		return "an operator, or an apply that marked nothing"
 	}

@@ -26,13 +26,12 @@ type unsentCounter struct {
 }
 
 // count sets the counts of each change. After an error, some may be too low.
-func (u *unsentCounter) count(ctx context.Context, changes []Change) (err error) {
+func (u *unsentCounter) count(ctx context.Context, changes []*Change) (err error) {
 	pending := map[string]unsent{}
 	for run, record := range u.found.Pending {
 		pending[run.Name] = pending[run.Name].plus(u.ofPending(record))
 	}
-	for i := range changes {
-		c := &changes[i]
+	for _, c := range changes {
 		var sum, estimate unsent
 		if c.searched {
 			sum = pending[c.current().Name]

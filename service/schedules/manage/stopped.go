@@ -12,8 +12,7 @@ func (c Change) stops() bool { return c.Action == Delete || c.Action == Pause }
 // listStoppedRuns sets Change.StoppedRuns.
 func (s *Service) listStoppedRuns(p *Plan) {
 	certain := time.UnixMilli(p.now).Add(spec.Notice)
-	for i := range p.Changes {
-		c := &p.Changes[i]
+	for _, c := range p.Changes {
 		switch c.Action {
 		case Delete:
 			c.StoppedRuns = c.Schedule.NextRuns

@@ -28,7 +28,7 @@ func (s *Service) planTrigger(p *Plan, d *spec.Definition, found []*version) err
 		return invalidf("no source reads %s, so the run would not be delivered: add it to sources", source)
 	}
 	p.trigger = &trigger{source: source, definition: *d, timing: found[0].timing}
-	p.Changes = append(p.Changes, Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns), triggered: found[0]})
+	p.Changes = append(p.Changes, &Change{Action: Trigger, Schedule: s.describe(p.topic, found, p.now, shownRuns), triggered: found[0]})
 	p.writes = append(p.writes, write{found[0].partition, d.Record(p.Topic), found[0].record})
 	return nil
 }
@@ -43,7 +43,7 @@ func (s *Service) planFor(ctx context.Context, p *Plan) error {
 	current := recordOf(t.definition.Record(p.Topic))
 	t.definition, _, _ = p.parser.Parse(run.version.record) // Ignore the error: the version has a timing.
 	t.planned = run.at.UnixMilli()
-	change := &p.Changes[0]
+	change := p.Changes[0]
 	change.For = run.at
 	if fields := contentDifferences(current, run.version.record); fields != "" {
 		p.topic.warnf("the run goes to %s as the schedule was then; changed since: %s", t.definition.Target, fields)

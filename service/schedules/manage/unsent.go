@@ -57,8 +57,8 @@ func (c Change) Unsent() Unsent { return c.unsent.describe() }
 // Unsent describes the sum over all changes.
 func (p *Plan) Unsent() Unsent {
 	var sum unsent
-	for i := range p.Changes {
-		sum = sum.plus(p.Changes[i].unsent)
+	for _, c := range p.Changes {
+		sum = sum.plus(c.unsent)
 	}
 	u := sum.describe()
 	if p.CountIncomplete {

@@ -47,7 +47,7 @@ func TestUnwrittenRunsAreCountedAsTheRunnerWillWriteThem(t *testing.T) {
 			limits: config.Schedules{}.WithDefaults(), topic: &topic{partitions: []*partition{{progress: &c.progress}}}, now: now,
 			found: FoundRuns{LastWritten: map[string]int64{"a": c.lastWritten}},
 		}
-		changes := []Change{{Action: Delete, replaced: []*version{v}, searched: true}}
+		changes := []*Change{{Action: Delete, replaced: []*version{v}, searched: true}}
 		require.NoError(t, counter.count(t.Context(), changes))
 		require.Equal(t, c.want, changes[0].Waiting, name)
 	}

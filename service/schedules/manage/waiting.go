@@ -87,15 +87,14 @@ func (s *Service) recountUnsent(ctx context.Context, p *Plan) {
 // findRuns searches for the runs of the schedules that the plan stops. Any other change reads the sources only if the target is paused.
 func (s *Service) findRuns(ctx context.Context, p *Plan) (found FoundRuns, pauses state.Pauses, err error) {
 	source, read := s.config.ScheduleSource(p.Topic)
-	if s.finder == nil || !read || !slices.ContainsFunc(p.Changes, func(c Change) bool { return c.current() != nil }) {
+	if s.finder == nil || !read || !slices.ContainsFunc(p.Changes, func(c *Change) bool { return c.current() != nil }) {
 		return found, pauses, nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, countTimeout, errCountSlow)
 	defer cancel()
 	pauses, pausesErr := s.pauses(ctx)
 	wanted := map[string]string{}
-	for i := range p.Changes {
-		c := &p.Changes[i]
+	for _, c := range p.Changes {
 		if v := c.current(); v != nil {
 			_, paused := pauses.Of(v.Target)
 			c.searched = c.stops() || paused || pausesErr != nil
