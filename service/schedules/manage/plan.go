@@ -168,11 +168,12 @@ func (s *Service) Plan(ctx context.Context, r Request) (*Plan, error) {
 	case r.Action == DeleteEnded:
 		s.planDeleteEnded(p)
 	case r.Action == Set:
+		var earlier spec.File
 		if r.File != "" {
-			p.file = p.identifyFile(wanted)
+			earlier, p.file = p.identifyFile(wanted)
 		}
 		if r.Prune { // Plan deletions first: they make room under schedules.max_count and max_bytes.
-			s.planPrune(p, wanted)
+			s.planPrune(p, earlier, wanted)
 		}
 		err = s.planForms(p, definitions, exists)
 		p.checkRetimings(p.now)

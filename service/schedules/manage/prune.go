@@ -32,10 +32,12 @@ func (r *Request) checkFile() error {
 // fileOf returns the mark of a version that is in force.
 func (t *topic) fileOf(v *version) spec.File { return t.partitions[v.partition].ledger.File(v.Name) }
 
-// identifyFile returns the mark of the request's file. Two teams' files may have one name, and one file is applied from many
-// directories. So a file continues the mark with its name that its schedules have. If they have none or several, or its own
-// place has another, it takes the mark of its place.
-func (p *Plan) identifyFile(wanted map[string]bool) spec.File {
+// identifyFile returns the mark that the request's file has written so far, and the one that it writes now.
+//
+// Two teams' files may have one name, and one file is applied from many directories. So a file continues the mark with its name
+// that its schedules have. If they have none or several, or its own place has another, it takes the mark of its place.
+// A name that is given without a place always writes its own mark, which it finds again even without a common schedule.
+func (p *Plan) identifyFile(wanted map[string]bool) (earlier, next spec.File) {
 	r := &p.request
 	own := spec.File{Name: r.File, ID: crc32.ChecksumIEEE([]byte(r.Place))}
 	if r.File == Unnamed {
@@ -49,10 +51,14 @@ func (p *Plan) identifyFile(wanted map[string]bool) spec.File {
 			}
 		}
 	}
-	if len(candidates) == 1 {
-		return slices.Collect(maps.Keys(candidates))[0]
+	if len(candidates) != 1 {
+		return own, own
 	}
-	return own
+	earlier = slices.Collect(maps.Keys(candidates))[0]
+	if r.Place == "" && r.File != Unnamed {
+		return earlier, own
+	}
+	return earlier, earlier
 }
 
 // fileAfter returns the mark that a schedule has after the request. Without a name or a prune, a request only edits those that exist.
@@ -64,15 +70,15 @@ func (p *Plan) fileAfter(old *version) spec.File {
 	return p.file
 }
 
-// planPrune deletes the schedules that have left the file, and says which others stay.
-func (s *Service) planPrune(p *Plan, wanted map[string]bool) {
+// planPrune deletes the schedules with the given mark that have left the file, and says which others stay.
+func (s *Service) planPrune(p *Plan, file spec.File, wanted map[string]bool) {
 	left := map[string][]*version{}
 	for _, name := range p.topic.names() {
 		if wanted[name] {
 			continue
 		}
 		found := p.topic.find(name)
-		if i := slices.IndexFunc(found, func(v *version) bool { return p.topic.fileOf(v) != p.file }); i >= 0 {
+		if i := slices.IndexFunc(found, func(v *version) bool { return p.topic.fileOf(v) != file }); i >= 0 {
 			writer := s.writerOf(p, found[i])
 			left[writer] = append(left[writer], found[i])
 		} else {

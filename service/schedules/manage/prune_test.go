@@ -99,3 +99,19 @@ func TestPruneKeepsScheduleThatAnotherFileTakesAtThatMoment(t *testing.T) {
 	require.Equal(t, "t", f.show("moved").File)
 	require.Empty(t, f.must(prune("s", "a")).Changes)
 }
+
+func TestGivenNameHoldsEverywhereEvenIfItIsTheFilesBaseName(t *testing.T) {
+	f := setUp(t, 1)
+	named := func(names string) Request {
+		r := prune("s", names)
+		r.Place = ""
+		return r
+	}
+	f.must(prune("other team/s", "x"))
+	f.must(prune("1/s", "a b"))
+	f.must(named("a"))
+	require.Equal(t, "a x", f.listed())
+	require.Empty(t, f.must(prune("2/s", "a")).Changes)
+	f.must(named("renamed"))
+	require.Equal(t, "renamed x", f.listed())
+}
