@@ -93,6 +93,11 @@ func (s *site) prepare(line string) {
 		s.must("sed -i /^targets:/d scheduler.yaml && cat more.yaml >> scheduler.yaml")
 	case has("schedules list --header"):
 		s.must(subscribe)
+	case has("trigger sub-42"): // Its first run was too old to be sent.
+		s.must("scheduler schedules set sub-42 --target orders --every 1mo --start 2026-09-30 --zone UTC --yes -c dev/dev-config.yaml")
+		s.await(line+" --dry-run", "nothing was written")
+	case has("[0-9]+ calendar"):
+		s.must("scheduler schedules set weekly --target orders --every 1w --start 2026-09-30 --zone UTC --yes")
 	case has("--state invalid,suspect"):
 		s.writeInvalidSchedule()
 	case has("schedules.yaml"):
