@@ -66,7 +66,7 @@ func WriteScheduleCheckpoints(ctx context.Context, c *config.Config, to offset.P
 // FindScheduleCheckpoints returns the latest checkpoint of each of the partitions that has one. A progress topic that is missing or
 // forbidden has none.
 func FindScheduleCheckpoints(ctx context.Context, c *config.Config, admin *kafkaadmin.Admin, topic string, partitions ...int32) (map[int32]ScheduleCheckpoint, error) {
-	if len(partitions) == 0 || !c.UsesProgressTopic() {
+	if len(partitions) == 0 {
 		return nil, nil
 	}
 	s := &search{config: c, group: c.ScheduleGroup(), admin: admin, wanted: map[Source]*evidence.Traces{}, written: map[Source]int64{}}

@@ -38,9 +38,6 @@ func (c *clients) isRecent(p *spec.Progress) bool {
 // writeCheckpoints copies the group's commits to the progress topic, and reports whether it has copied all. It includes the other
 // members' partitions, which may be changing hands, so the last member to stop leaves the whole state.
 func (r *Runner) writeCheckpoints(ctx context.Context) (whole bool) {
-	if !r.config.UsesProgressTopic() {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
 	defer cancel()
 	var written []progress.ScheduleCheckpoint
@@ -123,9 +120,6 @@ func stableOffsets(bounds map[int32]kafkaadmin.Bounds) (ends []int64) {
 // withdrawCheckpoint withdraws the partition's checkpoint, once a stop would write a new one. Runs do not wait for that, because
 // the source shows whether a checkpoint is outdated. It runs in its own goroutine, until ctx ends at the latest.
 func (p *partition) withdrawCheckpoint(ctx context.Context) {
-	if !p.config.UsesProgressTopic() {
-		return
-	}
 	select {
 	case <-p.advanced:
 	case <-ctx.Done():
