@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 )
 
 var (
@@ -16,7 +17,7 @@ var (
 
 // commitAt returns the metadata of a commit below which everything is complete.
 func commitAt(id offset.TopicID, at int64) string {
-	return offset.New(offset.Options{TopicID: id, Start: at}).Encode(4096).Metadata
+	return testcommit.Empty(offset.Options{TopicID: id, Start: at})
 }
 
 func checkpoint(at int64) Traces {
@@ -108,7 +109,8 @@ func TestOnlyStoppedGroupThatReadNothingIsDisregarded(t *testing.T) {
 	behindPending := offset.New(offset.Options{TopicID: topicID})
 	behindPending.Read(0, 900, 1, false)
 	behindPending.Read(1, 100, 1, false)
-	behindPending.Complete(1, 100, 1)
+	behindPending.Due(1, 100)
+	behindPending.Complete(1, 100)
 	for name, tt := range map[string]struct {
 		other OtherCommit
 		want  Action
@@ -116,7 +118,8 @@ func TestOnlyStoppedGroupThatReadNothingIsDisregarded(t *testing.T) {
 		"stopped":                     {OtherCommit{Metadata: commitAt(topicID, 0), Stopped: true}, Send},
 		"running":                     {OtherCommit{Metadata: commitAt(topicID, 0)}, Hold},
 		"has read":                    {OtherCommit{Offset: 1, Metadata: commitAt(topicID, 1), Stopped: true}, Hold},
-		"its first record is pending": {OtherCommit{Metadata: behindPending.Encode(4096).Metadata, Stopped: true}, Hold},
+		"its first record is pending": {OtherCommit{Metadata: testcommit.Exact(t, behindPending).Metadata, Stopped: true}, Hold},
+		"the same, by due time":       {OtherCommit{Metadata: testcommit.Predicted(t, behindPending).Metadata, Stopped: true}, Hold},
 		"later release":               {OtherCommit{Metadata: "ds9.AAAA", Stopped: true}, Hold},
 	} {
 		require.Equal(t, tt.want, Decide(complete(Facts{Committed: -1, Traces: Traces{Others: []OtherCommit{tt.other}}})).Action, name)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 )
 
 func afterCleanStop() Facts {
@@ -19,8 +20,8 @@ func TestCheckpointReplacesOnlyAnExpiredCommit(t *testing.T) {
 	predicted := offset.New(offset.Options{TopicID: topicID, Start: 10})
 	predicted.Read(10, 900, 1, false)
 	predicted.Read(11, 100, 1, false)
-	predicted.Due(11, 100, 1)
-	predicted.Complete(11, 100, 1)
+	predicted.Due(11, 100)
+	predicted.Complete(11, 100)
 	for name, change := range map[string]func(*Facts){
 		"set by hand":                   func(f *Facts) { f.Committed = 10 },
 		"deleted":                       func(f *Facts) { f.CheckpointAge = time.Hour },
@@ -32,7 +33,7 @@ func TestCheckpointReplacesOnlyAnExpiredCommit(t *testing.T) {
 		"other groups are unknown":      func(f *Facts) { f.OthersErr = "timeout" },
 		"checkpoint of 0.5.0":           func(f *Facts) { f.Checkpoint.Commit = "" },
 		"commit for another offset":     func(f *Facts) { f.Checkpoint.Offset++ },
-		"predicted commit":              func(f *Facts) { f.Checkpoint.Commit = predicted.Encode(4096).Metadata },
+		"predicted commit":              func(f *Facts) { f.Checkpoint.Commit = testcommit.Predicted(t, predicted).Metadata },
 	} {
 		f := afterCleanStop()
 		require.NotNil(t, f.ExpiredCommit())

@@ -7,13 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 )
 
 func TestOnlyEvidenceMovesRefusalsBelowLogEnd(t *testing.T) {
 	tracker := offset.New(offset.Options{TopicID: topicID, Start: 10})
 	tracker.ScopeNames(true, 100)
 	tracker.BeginStrict(7)
-	strict := tracker.Encode(4096).Metadata
+	strict := testcommit.Exact(t, tracker).Metadata
 	saved := Traces{Checkpoint: &Checkpoint{TopicID: topicID, Offset: 10, Commit: strict}}
 	for name, tt := range map[string]struct {
 		facts Facts
