@@ -106,9 +106,6 @@ func TestAmbiguousDelaysEndOnceUnderChangingSettings(t *testing.T) {
 						add(target, w.addAmbiguous())
 						add("a", w.topic.put(delayHeaders("a", time.Duration(r.IntN(2))*time.Hour)...))
 					}
-					if run&4 != 0 && r.IntN(3) == 0 {
-						w.progress.allow(!w.progress.use)
-					}
 					w.after(time.Duration(1+r.IntN(25)) * time.Minute)
 					w.stopCleanly()
 				}

@@ -17,7 +17,7 @@ import (
 
 func TestOverdueBurstStaysWithinBudgetWhileItIsRead(t *testing.T) {
 	slow(t)
-	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 100_000, Size: 100, Bandwidth: 2.5e6, Exact: true}
+	n := neighbour{Budget: 4 << 20, Partitions: 1, Loaded: 1, Targets: 1, Records: 100_000, Size: 100, Bandwidth: 2.5e6}
 	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
 		due := time.Now()
 		m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
@@ -31,7 +31,7 @@ func TestScatteredBurstBesideTimersFillsMemoryWithEachPass(t *testing.T) {
 	slow(t)
 	for partitions, most := range map[int]float64{1: 12, 12: 20} { // Idle partitions keep their shares, which are half of the budget.
 		t.Run(fmt.Sprint(partitions, " partitions"), func(t *testing.T) {
-			n := neighbour{Budget: 4 << 20, Partitions: partitions, Loaded: 1, Targets: 1, Records: 20_000, Size: 1000, Spread: time.Second / 2, Bandwidth: 2e8, Exact: true}
+			n := neighbour{Budget: 4 << 20, Partitions: partitions, Loaded: 1, Targets: 1, Records: 20_000, Size: 1000, Spread: time.Second / 2, Bandwidth: 2e8}
 			withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
 				due := time.Now().Add(5 * time.Second)
 				m.put(0, timersTarget, 100, due)
@@ -46,25 +46,21 @@ func TestScatteredBurstBesideTimersFillsMemoryWithEachPass(t *testing.T) {
 
 func TestBurstOfTinyRecordsBesideTimersNeedsFewPassesAndNoExtraMemory(t *testing.T) {
 	slow(t)
-	for _, exact := range []bool{true, false} {
-		n := neighbour{Budget: 1 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 80_000, Size: 10, Spread: time.Second, Bandwidth: 2e8, Exact: exact}
-		t.Run(fmt.Sprint("exact ", exact), func(t *testing.T) {
-			withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
-				due := time.Now().Add(5 * time.Second)
-				m.put(0, timersTarget, 100, due)
-				m.put(0, timersTarget, 100, due.Add(time.Minute))
-				m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
-				m.awaitSent()
-				require.Less(t, m.peak, n.Budget*5/4)
-				require.LessOrEqual(t, m.sources[0].logReads(), 30.0, "the index leaves half of the budget for each pass")
-			})
-		})
-	}
+	n := neighbour{Budget: 1 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 80_000, Size: 10, Spread: time.Second, Bandwidth: 2e8}
+	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
+		due := time.Now().Add(5 * time.Second)
+		m.put(0, timersTarget, 100, due)
+		m.put(0, timersTarget, 100, due.Add(time.Minute))
+		m.putBacklog(rand.New(rand.NewPCG(1, 2)), due)
+		m.awaitSent()
+		require.Less(t, m.peak, n.Budget*5/4)
+		require.LessOrEqual(t, m.sources[0].logReads(), 30.0, "the index leaves half of the budget for each pass")
+	})
 }
 
 func TestUnequalBacklogsKeepDueOrderAfterPause(t *testing.T) {
 	slow(t)
-	n := neighbour{Budget: 8 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 6000, Size: 1000, Spread: time.Second, Bandwidth: 2e8, Exact: true}
+	n := neighbour{Budget: 8 << 20, Partitions: 1, Loaded: 1, Targets: 4, Records: 6000, Size: 1000, Spread: time.Second, Bandwidth: 2e8}
 	withNeighbour(t, n, func(t *testing.T, m *isolationRun) {
 		r := rand.New(rand.NewPCG(1, 2))
 		due := time.Now().Add(5 * time.Second)

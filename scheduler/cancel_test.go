@@ -268,7 +268,6 @@ func TestCancelFreesMemoryBeforeDueTime(t *testing.T) {
 
 func TestUnmatchedCancelsUseNoMemory(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
-		w.predictionOnly()
 		w.limit = small
 		w.topic.addNamed("kept", "a", time.Hour)
 		w.start()
@@ -280,7 +279,7 @@ func TestUnmatchedCancelsUseNoMemory(t *testing.T) {
 		w.after(2 * time.Second)
 		require.EqualValues(t, 100_000, w.counted("delay_scheduler_unmatched_cancels_total"))
 		require.Equal(t, before.Bytes, w.status().Bytes)
-		require.Less(t, w.status().CommitBytes, before.CommitBytes+64, "one skip range")
+		require.Less(t, w.status().CommitBytes, before.CommitBytes+64, "one range")
 	})
 }
 
@@ -311,10 +310,9 @@ func TestCancelsApplyWhenIndexIsFull(t *testing.T) {
 	})
 }
 
-func TestRandomCancelsKeepCommitSmall(t *testing.T) {
+func TestRandomCancelsDoNotFillCommit(t *testing.T) {
 	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
-		w.predictionOnly()
 		r := rand.New(rand.NewPCG(3, 4))
 		w.out.ack = 5 * time.Millisecond
 		w.start()
@@ -329,8 +327,7 @@ func TestRandomCancelsKeepCommitSmall(t *testing.T) {
 				w.restart(false)
 				w.after(time.Second)
 			}
-			require.Less(t, w.status().CommitBytes, 512, "at most 128 skip ranges")
-			require.Zero(t, w.status().CommitDropped)
+			require.Empty(t, w.s.Troubles())
 		}
 		w.once(2000)
 	})

@@ -11,15 +11,16 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/offset"
 )
 
 // withSlowBacklog checks that an overdue backlog is sent exactly once, although only a few of its records fit in each commit.
 func withSlowBacklog(t *testing.T, n int, prepare func(*harness)) {
 	t.Helper()
 	slow(t)
-	withProgress(t, false, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		w.in2003()
-		w.exactlyOnce, w.out.ordered, w.metadataLimit, w.out.batchSize = true, true, 256, 500
+		w.exactlyOnce, w.out.ordered, w.metadataLimit, w.out.batchSize = true, true, offset.MinProgressLimit, 500
 		w.group.transact(func(int) txnOutcome { return txnOutcome{decided: 900 * time.Millisecond} })
 		w.topic.appendWith(appendOutcome{lands: 20 * time.Millisecond})
 		prepare(w)

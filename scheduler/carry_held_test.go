@@ -136,7 +136,7 @@ func TestRecordCarriedOnAnotherClusterWaitsForOffsetsAccept(t *testing.T) {
 	})
 }
 
-// changeRules changes the source's rules, so that the partition cannot tell that offset 1 was delivered. The record at
+// changeRules leaves a predicted commit and changes the source's rules, so that the partition cannot tell that offset 1 was delivered. The record at
 // offset 0 is pending under any rules.
 func (l *verifier) changeRules() {
 	l.exactlyOnce, l.out.ordered = true, true
@@ -145,17 +145,18 @@ func (l *verifier) changeRules() {
 	l.put(header("target-topic", "a"))
 	l.start()
 	l.after(3 * time.Second)
+	l.crash()
+	l.predictCommit()
 	l.ladder(2 * time.Second)
 }
 
 func TestNewRecordsOutliveRetentionAfterDelaySettingsChange(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
-		h.predictionOnly()
 		h.in2003()
 		h.carrying(20 * time.Second)
 		w := newVerifier(h)
 		w.changeRules()
-		w.crashAndRestart(0)
+		w.start()
 		w.addNamed(100, 3*time.Minute)
 		raced := w.add("x", 3*time.Minute)
 		late := w.copyOf(raced)
@@ -176,12 +177,10 @@ func TestNewRecordsOutliveRetentionAfterDelaySettingsChange(t *testing.T) {
 // The original was delivered before the source's rules changed, so its copy must not be delivered.
 func TestCarriedCopyOfPossiblySentRecordDegradesHealth(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
-		h.predictionOnly()
 		h.in2003()
 		h.carrying(time.Minute)
 		w := newVerifier(h)
 		w.changeRules()
-		w.crash()
 		w.topic.land([]delay.Record{w.copyOf(1)})
 		w.start()
 		w.after(35 * time.Second)

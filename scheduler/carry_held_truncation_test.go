@@ -17,7 +17,7 @@ func withExactCarry(t *testing.T, f func(t *testing.T, w *verifier)) {
 	t.Helper()
 	for _, exactlyOnce := range []bool{false, true} {
 		t.Run(fmt.Sprint("exactly-once ", exactlyOnce), func(t *testing.T) {
-			withProgress(t, true, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				w.in2003()
 				w.exactlyOnce, w.out.ordered = exactlyOnce, true
 				w.carrying(time.Hour)

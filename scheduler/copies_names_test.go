@@ -10,29 +10,19 @@ import (
 )
 
 func TestCopyOfReplacedRecordStaysEndedOnceReplacementIsSent(t *testing.T) {
-	for name, switchOn := range map[string]bool{"restart": false, "first start with the progress topic": true} {
-		t.Run(name, func(t *testing.T) {
-			withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
-				if switchOn {
-					w.progress.allow(false)
-				}
-				older, newer := w.add("n", 30*time.Second), w.add("n", 5*time.Second)
-				other := w.add("", time.Minute)
-				w.topic.land([]delay.Record{w.copyOf(older), w.copyOf(newer)})
-				w.topic.cut(other)
-				w.start()
-				w.after(10 * time.Second)
-				require.Equal(t, []int64{newer}, w.firstOffsets("a"))
-				w.crash()
-				if switchOn {
-					w.progress.allow(true)
-				}
-				w.start()
-				w.after(2 * time.Minute)
-				require.Equal(t, []int64{newer, other}, w.firstOffsets("a"))
-			})
-		})
-	}
+	withCarry(t, time.Hour, func(t *testing.T, w *verifier) {
+		older, newer := w.add("n", 30*time.Second), w.add("n", 5*time.Second)
+		other := w.add("", time.Minute)
+		w.topic.land([]delay.Record{w.copyOf(older), w.copyOf(newer)})
+		w.topic.cut(other)
+		w.start()
+		w.after(10 * time.Second)
+		require.Equal(t, []int64{newer}, w.firstOffsets("a"))
+		w.crash()
+		w.start()
+		w.after(2 * time.Minute)
+		require.Equal(t, []int64{newer, other}, w.firstOffsets("a"))
+	})
 }
 
 // Commits without carry forget that the copy was rejected. After the truncation it counts as accepted, and as complete.

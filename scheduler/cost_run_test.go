@@ -63,7 +63,7 @@ func (c costCase) neighbour() neighbour {
 	return neighbour{
 		Budget: costBudget, Partitions: c.partitions, Targets: max(c.targets, 1), Size: c.size,
 		Records:   c.budgets * costBudget / int(bucket.Cost(c.recordBytes())),
-		Bandwidth: c.sendRate() * float64(c.size), RoundTrip: time.Duration(c.roundTripMs) * time.Millisecond, NamedBacklog: c.names, Exact: true,
+		Bandwidth: c.sendRate() * float64(c.size), RoundTrip: time.Duration(c.roundTripMs) * time.Millisecond, NamedBacklog: c.names,
 	}
 }
 

@@ -187,30 +187,13 @@ func TestRefusedPendingRecordSurvivesTruncationAndCrash(t *testing.T) {
 func TestRefusalIsDeferredWithinNinetyDaysOrMaxDelay(t *testing.T) {
 	const day = 24 * time.Hour
 	for rule, deadLetters := range map[string][]int64{"max_delay": {1}, "deny": nil} {
-		withProgress(t, true, func(t *testing.T, w *harness) {
+		withHarness(t, func(t *testing.T, w *harness) {
 			w.rules.MaxDelay = 365 * day
 			w.topic.add("a", 90*day)
 			w.topic.add("a", 90*day+time.Millisecond)
 			w.start()
 			w.deploy(wrongRules[rule])
 			require.Equal(t, deadLetters, w.sentTo("dlq"), rule)
-		})
-	}
-}
-
-// A predicted commit counts every refused record as complete, so it must not cover one that waits.
-func TestRefusalIsNotDeferredWithoutProgressTopic(t *testing.T) {
-	for _, atFirst := range []bool{false, true} {
-		withProgress(t, atFirst, func(t *testing.T, w *harness) {
-			refused := w.topic.add("a", time.Hour)
-			w.topic.add("b", 0)
-			w.start()
-			w.deploy(wrongRules["deny"])
-			w.progress.allow(false)
-			w.after(10 * time.Second)
-			require.Equal(t, []int64{refused}, w.sentTo("dlq"))
-			w.crashAndRestart(10 * time.Second)
-			w.once(2)
 		})
 	}
 }

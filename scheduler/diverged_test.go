@@ -26,7 +26,7 @@ func (w *harness) runWithout(limits *fakeLimiter, paused ...string) storedCommit
 // withThreeRecords begins with a record that is not due and a due one for each of the targets a and b.
 func withThreeRecords(t *testing.T, f func(t *testing.T, w *harness, limits *fakeLimiter)) {
 	t.Helper()
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.add("c", time.Hour)
 		w.topic.add("a", 0)
 		w.topic.add("b", 0)
@@ -93,10 +93,9 @@ func TestGroupThatContinuedFromALeftoverOneHoldsNothing(t *testing.T) {
 		"renamed":   func(*harness, *fakeLimiter) {},
 		"continued": func(w *harness, limits *fakeLimiter) { w.topic.add("b", 0); w.runWithout(limits, "a") },
 		"rolled back and upgraded": func(w *harness, limits *fakeLimiter) {
-			w.progress.allow(false)
 			w.topic.add("b", 0)
 			w.runWithout(limits, "a")
-			w.progress.allow(true)
+			w.predictCommit()
 			w.runWithout(limits, "a")
 		},
 	}
@@ -128,7 +127,7 @@ func TestGroupThatContinuedFromALeftoverOneHoldsNothing(t *testing.T) {
 }
 
 func TestGroupThatOnlyDeadLetteredByOtherRulesHoldsNothing(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		limits := w.limits()
 		w.topic.add("b", time.Hour)
 		far := w.topic.add("c", time.Hour)

@@ -55,7 +55,6 @@ func TestFailingTargetsDoNotDelayRefetch(t *testing.T) {
 func TestFailingTargetLeavesMemoryForOtherTargets(t *testing.T) {
 	slow(t)
 	withEachOrder(t, func(t *testing.T, w *harness) {
-		w.predictionOnly() // Only predicted progress needs more memory when records fall due.
 		w.limit = small
 		w.addSkewedLoad(2000, 20, 20*time.Second)
 		w.topic.recall.wait = 20 * time.Millisecond // 1 s for a pass over the log
@@ -107,9 +106,7 @@ func TestNewlyDueRecordsDoNotStarvePayloadRefetch(t *testing.T) {
 func TestRecoveredTargetsGetEqualShareOfRefetchCapacity(t *testing.T) {
 	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
-		if w.limit = 4 * small; w.progress.use { // The progress topic saves memory, so lower the budget to force eviction.
-			w.limit = small
-		}
+		w.limit = small
 		w.addSkewedLoad(2000, 2, time.Second)
 		w.topic.recall.wait = 10 * time.Millisecond
 		w.start()

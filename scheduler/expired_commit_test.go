@@ -95,7 +95,7 @@ func TestOnlyCompletedDrainIsCleanStop(t *testing.T) {
 		"another owner":   func(w *harness) { w.group.next() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			withProgress(t, true, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				w.topic.add("a", 3*time.Second)
 				w.start()
 				w.after(2 * time.Second)
@@ -169,7 +169,7 @@ func TestExpiredCommitNeedsItsProgressRecords(t *testing.T) {
 }
 
 func TestTruncationIsDetectedAfterExpiry(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		w.topic.add("a", 80*24*time.Hour)
 		w.topic.add("a", 0)
 		w.start()

@@ -19,11 +19,11 @@ func (m *writeModel) letCommitExpire() {
 	restored := facts.ExpiredCommit() != nil
 	drained := end.traces.Checkpoint.Drained
 	m.t.Logf("%d: the commit has expired; restored %t, drained %t", nowMilli(), restored, drained)
-	if m.exact && drained && !restored && m.lostVerdicts.IsExact() {
+	if !m.losesProgress && drained && !restored && m.lostVerdicts.IsExact() {
 		m.t.Fatal("the checkpoint of a clean stop is unusable")
 	}
 	switch {
-	case !restored, m.toggles: // The progress records may be gone by the next start.
+	case !restored, m.losesProgress: // The progress records may be gone by the next start.
 		m.allowRepeats(0)
 	case !drained:
 		m.allowRepeats(end.checkpointAt - checkpointLag.Milliseconds())
@@ -51,7 +51,7 @@ func TestExpiredCommitsSurviveRandomFaults(t *testing.T) {
 	drawn := writeSeeds(t)
 	for i, seed := range append(drawn, copiesCancelledRecordBeyondFullIndex, truncatesDuringHold, resetsInDoubt) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			withProgress(t, true, func(_ *testing.T, w *harness) {
+			withHarness(t, func(_ *testing.T, w *harness) {
 				carry := drawCarry(seed, seed%8 < 4)
 				if i < len(drawn) {
 					w.drawSettings(seed)

@@ -16,7 +16,6 @@ import (
 type lostCommit struct {
 	at, decideAt int64
 	since        int64 // a checkpoint has the records that were sent before
-	toggles      bool  // the progress topic may be switched off afterwards
 }
 
 // endBeforeLoss stops or crashes the process, unless it has no checkpoint yet or holds records.
@@ -74,7 +73,7 @@ func (m *writeModel) loseCommit() {
 func (m *writeModel) allowRepeats(since int64) {
 	m.markUnjudgedCopies()
 	m.decideAt = max(m.decideAt, nowMilli()+m.millis(20_000).Milliseconds())
-	m.lostCommits = append(m.lostCommits, lostCommit{since: since, at: nowMilli(), decideAt: m.decideAt, toggles: m.toggles})
+	m.lostCommits = append(m.lostCommits, lostCommit{since: since, at: nowMilli(), decideAt: m.decideAt})
 }
 
 // markUnjudgedCopies marks the records with a copy of which no trace says whether it was accepted. Such a copy stays pending
@@ -108,19 +107,8 @@ func (m *writeModel) markUnjudged(rec *producedRecord, copyAt int64) {
 // repeatsAfterLostCommit reports whether a lost commit explains a duplicate.
 func (l *verifier) repeatsAfterLostCommit(first, second sent) bool {
 	return slices.ContainsFunc(l.lostCommits, func(lost lostCommit) bool {
-		// Without the progress topic, a record that is due after its deadline is not overdue before its due time.
-		expiredEarly := lost.toggles && first.target == "dlq" && first.at.UnixMilli() < second.due
 		forgotten := lost.since <= first.at.UnixMilli() && first.at.UnixMilli() <= lost.at
-		return forgotten && (second.at.UnixMilli() >= lost.decideAt || expiredEarly)
-	})
-}
-
-// repeatsAfterTruncation reports whether a truncation explains a second dead letter. Without the progress topic nothing says
-// whether a record that is not due yet was dead-lettered early or had a truncated copy, so it is pending again.
-func (l *verifier) repeatsAfterTruncation(first, second sent) bool {
-	expiredEarly := first.target == "dlq" && second.target == "dlq" && first.at.UnixMilli() < second.due
-	return expiredEarly && slices.ContainsFunc(l.togglingTruncations, func(at int64) bool {
-		return first.at.UnixMilli() <= at && at < second.due
+		return forgotten && second.at.UnixMilli() >= lost.decideAt
 	})
 }
 
@@ -140,9 +128,6 @@ func TestLostCommitsSurviveRandomFaults(t *testing.T) {
 				}
 				m := newWriteModel(w, seed, exactlyOnce, carry)
 				m.losesCommits = true
-				if exactlyOnce && !w.progress.use { // The verdicts and the hold can fill a smaller commit by themselves.
-					w.metadataLimit = max(w.metadataLimit, 512)
-				}
 				m.run()
 			})
 		})

@@ -87,7 +87,7 @@ func TestDueOrderSurvivesRandomFaults(t *testing.T) {
 				w.drawThresholds(seed)
 				w.maybeFaultyCache(seed)
 				w.source.DueOrder = true
-				w.exactlyOnce, w.out.ordered = seed%2 == 1 && w.progress.use, true
+				w.exactlyOnce, w.out.ordered = seed%2 == 1, true
 				w.topic.keys, w.limit = 4, oneOf[int64](r, 512<<10, 1<<20, 64<<20)
 				w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(50), m.millis(100), time.Millisecond+m.millis(300)
 				w.start()

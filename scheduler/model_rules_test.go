@@ -98,11 +98,10 @@ func TestChangedRulesSurviveRandomFaults(t *testing.T) {
 	for _, seed := range writeSeeds(t) {
 		for _, exactlyOnce := range []bool{false, true} {
 			t.Run(fmt.Sprint("seed ", seed, " exactly-once ", exactlyOnce), func(t *testing.T) {
-				withProgress(t, true, func(t *testing.T, w *harness) {
+				withHarness(t, func(t *testing.T, w *harness) {
 					w.drawSettings(seed)
 					m := newWriteModel(w, seed, exactlyOnce, drawCarry(seed, seed%3 < 2))
-					m.exact = true
-					m.toggles = false
+					m.losesProgress = false
 					m.ruleChanges.right = w.rules
 					m.run()
 					deployments += len(m.ruleChanges.deployments)

@@ -184,9 +184,6 @@ func (m *lifecycleModel) changeRules() {
 	rules := *m.rules
 	rules.MaxDelay = map[bool]time.Duration{true: 20 * time.Second, false: time.Hour}[rules.MaxDelay > time.Minute]
 	m.rules, m.source.Fingerprint = &rules, uint64(rules.MaxDelay/time.Second)<<32
-	if !m.progress.use {
-		m.forgot = m.now()
-	}
 }
 
 // loseCommit makes the next owner hold the overdue records. The floor is lost with the commit.
@@ -263,8 +260,8 @@ func (m *lifecycleModel) verify() {
 		}
 		started := m.starts[max(len(slices.DeleteFunc(slices.Clone(m.starts), func(start int64) bool { return start > at }))-1, 0)]
 		previous, repeated := last[s.offset]
-		// A record that is refused for its delay does not wait for its due time. With exact progress, nor does one that expires first.
-		refused := s.target == "dlq" && (rec.tooLong || m.progress.use && rec.expires < rec.due)
+		// A record that is refused for its delay does not wait for its due time. Nor does one that expires first.
+		refused := s.target == "dlq" && (rec.tooLong || rec.expires < rec.due)
 		fault := m.latenessFault(s, rec.due, rec.expires)
 		switch {
 		case at > rec.confirmedAt:

@@ -29,7 +29,7 @@ func (d doubling) Next(attempt int32, identity uint64, _, _ int64) (time.Duratio
 	return d.first<<attempt + time.Duration(identity%5000)*time.Millisecond, ""
 }
 
-// workloadModel generates workloads that predicted progress cannot describe: many lagging targets, producers with
+// workloadModel generates workloads whose progress is hard to describe: many lagging targets, producers with
 // skewed clocks, changing rules and small budgets. Processes only stop cleanly, except under exactly-once.
 type workloadModel struct {
 	*harness
@@ -37,10 +37,8 @@ type workloadModel struct {
 	r       *rand.Rand
 	limits  *fakeLimiter
 	targets int
-	exact   bool
 	records map[int64]bool // false: it may have been cancelled
 	names   map[int]int64
-	excused bool // predicted progress dropped completions, so duplicates are allowed
 }
 
 func (m *workloadModel) millis(below int) time.Duration {
@@ -85,13 +83,9 @@ func (m *workloadModel) restart(clean bool) {
 	if clean {
 		<-m.stopping(30 * time.Second)
 	}
-	dropped := m.count(m.s.metrics.dropped) > 0
-	require.False(m.t, dropped && (m.exact || m.exactlyOnce), "completions were dropped")
-	m.excused = m.excused || dropped
 	m.crash()
-	if (m.exact || !m.exactlyOnce) && m.r.IntN(2) == 0 {
+	if m.r.IntN(2) == 0 {
 		m.changeRules()
-		m.excused = m.excused || !m.exact
 	}
 	m.produce(m.r.IntN(300))
 	m.after(m.millis(5000))
@@ -123,7 +117,7 @@ func (m *workloadModel) disturb() {
 		m.regain()
 	case event < 33:
 		m.failProgressTopic()
-	case event < 34 && m.exact: // Empty the progress topic. The owner notices within a minute and writes a new snapshot.
+	case event < 34: // Empty the progress topic. The owner notices within a minute and writes a new snapshot.
 		m.progress.fail(nil, nil)
 		m.after(10 * time.Second)
 		m.progress.change(func() { m.progress.start = len(m.progress.values) })
@@ -136,7 +130,7 @@ func (m *workloadModel) verify() {
 	m.requireIntact()
 	sent := map[int64]bool{}
 	for _, s := range m.out.all() {
-		if sent[s.offset] && !m.excused {
+		if sent[s.offset] {
 			m.t.Fatalf("offset %d went to %s again at %v", s.offset, s.target, s.at)
 		}
 		if fault := m.latenessFault(s, s.due, notEver); fault != "" {
@@ -158,9 +152,7 @@ func (m *workloadModel) run() {
 		m.produce(m.r.IntN(250))
 		m.disturb()
 		m.after(time.Millisecond + m.millis(1000))
-		if m.exact {
-			require.False(m.t, m.degraded(degradedCommitFull) || m.degraded(degradedRulesChanged) || m.degraded(DegradedHeld), "%v", m.s.Troubles())
-		}
+		require.False(m.t, m.degraded(degradedCommitFull) || m.degraded(degradedRulesChanged) || m.degraded(DegradedHeld), "%v", m.s.Troubles())
 	}
 	m.allWell()
 	for i := range m.targets {
@@ -181,7 +173,7 @@ func runWorkload(t *testing.T, w *harness, seed uint64) {
 	w.maybeFaultyCache(seed)
 	r := rand.New(rand.NewPCG(seed, 33))
 	m := &workloadModel{
-		harness: w, r: r, limits: w.limits(), targets: 4 << r.IntN(5), exact: w.progress.use,
+		harness: w, r: r, limits: w.limits(), targets: 4 << r.IntN(5),
 		records: map[int64]bool{}, names: map[int]int64{},
 	}
 	w.exactlyOnce, w.out.ordered, w.rules.Retry = seed%2 == 1, true, r.IntN(2) == 0
@@ -202,16 +194,6 @@ func TestRandomWorkloadsLoseNoRecordAndBoundDuplicates(t *testing.T) {
 				w.drawSettings(seed)
 				runWorkload(t, w, seed)
 			})
-		})
-	}
-}
-
-// These workloads fill a predicted commit under exactly-once while the oldest record cannot be sent.
-func TestFullCommitLeavesRoomForOldestRecord(t *testing.T) {
-	slow(t)
-	for name, seed := range map[string]uint64{"characters": 30281, "segments": 30315} {
-		t.Run(name, func(t *testing.T) {
-			withProgress(t, false, func(t *testing.T, w *harness) { runWorkload(t, w, seed) })
 		})
 	}
 }

@@ -63,27 +63,25 @@ func (jittered) Next(attempt int32, identity uint64, _, _ int64) (time.Duration,
 type writeModel struct {
 	*verifier
 
-	r        *rand.Rand
-	limits   *fakeLimiter
-	switches bool // a restart may change the delivery mode
-	exact    bool // the progress topic is in use throughout
-	toggles  bool // the progress topic is switched on and off, and loses its records
-	byAge    bool // the topic deletes by age; otherwise up to the committed offset
-	gaps     bool
-	sparse   int // divisor of the traffic rate
-	began    time.Time
-	names    map[string]*producedRecord
-	controls map[int64][]*producedRecord // control records without a receipt so far
-	commands []*changeCommand
-	changed  int // confirmed changes
-	zombies  []*Scheduler
-	unsaved  bool  // commits of this process have failed
-	decideAt int64 // when an operator begins to release held records
+	r             *rand.Rand
+	limits        *fakeLimiter
+	switches      bool // a restart may change the delivery mode
+	losesProgress bool // the progress topic may lose its records between two owners
+	byAge         bool // the topic deletes by age; otherwise up to the committed offset
+	gaps          bool
+	sparse        int // divisor of the traffic rate
+	began         time.Time
+	names         map[string]*producedRecord
+	controls      map[int64][]*producedRecord // control records without a receipt so far
+	commands      []*changeCommand
+	changed       int // confirmed changes
+	zombies       []*Scheduler
+	unsaved       bool  // commits of this process have failed
+	decideAt      int64 // when an operator begins to release held records
 
-	truncatedAt        int64
-	unheldTruncationAt int64 // the last truncation while nothing was held
-	losesCommits       bool
-	counted            map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
+	truncatedAt  int64
+	losesCommits bool
+	counted      map[*Scheduler]float64 // the losses that each process had reported when noteLosses last looked
 }
 
 func (m *writeModel) millis(below int) time.Duration {
@@ -167,13 +165,9 @@ func (m *writeModel) readReceipts() {
 // ending records which duplicates at-least-once allows if the process ends or loses the partition now.
 func (m *writeModel) ending(crash bool) {
 	m.noteLosses()
-	dropped := m.count(m.s.metrics.dropped)
 	switch {
 	case m.exactlyOnce:
-		require.Zero(m.t, dropped, "completions were dropped from a commit")
-	case dropped > 0 && m.exact:
-		m.t.Fatal("completions were dropped in spite of the progress topic")
-	case dropped > 0, m.unsaved:
+	case m.unsaved:
 		m.forgot = nowMilli()
 	case crash:
 		m.crashes = append(m.crashes, nowMilli())
@@ -200,14 +194,11 @@ func (m *writeModel) down(crash bool) {
 		<-m.stopping(3 * time.Second)
 	}
 	m.ending(crash)
-	if m.crash(); m.toggles && m.r.IntN(2) == 0 {
-		m.rollBack()
+	if m.crash(); m.losesProgress && m.r.IntN(2) == 0 {
+		m.loseChain()
 	}
-	// Change the rules' fingerprint but no due time, so that the next owner distrusts the committed horizons. The change is never
-	// undone: an owner whose rebuild stalls commits the new fingerprint, so restoring the old one would not help.
-	set := m.committedSet()
-	exact := m.exact && (set == nil || set.IsExact()) // A partition's first commit is a prediction.
-	if (exact || m.exactlyOnce && !m.exact && !m.switches && !m.toggles && m.limit >= 2*small) && m.r.IntN(3) == 0 {
+	// Change the rules' fingerprint but no due time, so that the next owner distrusts the fallback.
+	if !m.losesProgress && m.r.IntN(3) == 0 {
 		m.source.Fingerprint++
 	}
 	m.changeRules()
@@ -216,9 +207,9 @@ func (m *writeModel) down(crash bool) {
 	m.begin()
 }
 
-// rollBack leaves the next owner only the commit's fallback, without its exact offsets. The operator then releases the held
+// loseChain leaves the next owner only the commit's fallback, without its exact offsets. The operator then releases the held
 // records.
-func (m *writeModel) rollBack() {
+func (m *writeModel) loseChain() {
 	m.stopZombies()
 	m.loseProgress()
 	_, metadata, _ := m.group.committed()
@@ -322,14 +313,8 @@ func (m *writeModel) cutOffCopies() {
 	if end == m.topic.logEnd() {
 		return
 	}
-	if m.status().Held == nil {
-		m.unheldTruncationAt = nowMilli()
-	}
 	m.topic.truncate(end)
 	m.truncatedAt = nowMilli()
-	if m.toggles {
-		m.togglingTruncations = append(m.togglingTruncations, nowMilli())
-	}
 }
 
 // calm ends all faults that stop carrying. Failing targets stay as they are.
@@ -346,10 +331,7 @@ func (m *writeModel) disturb() {
 	if !rough {
 		m.calm()
 	}
-	if m.toggles && m.r.IntN(12) == 0 {
-		m.progress.allow(m.r.IntN(3) > 0)
-	}
-	if m.r.IntN(5) == 0 && m.metadataLimit >= offset.MinProgressLimit { // The commands need the progress topic.
+	if m.r.IntN(5) == 0 {
 		m.beginChange()
 	}
 	if m.losesCommits && rough && m.r.IntN(25) == 0 {
@@ -412,36 +394,17 @@ func (m *writeModel) pass(d time.Duration) {
 	}
 	m.readReceipts()
 	m.noteLosses()
-	if lostNothing := m.decideAt == 0 && !m.toggles; lostNothing {
+	if lostNothing := m.decideAt == 0 && !m.losesProgress; lostNothing {
 		require.Nil(m.t, m.status().Held, "records need an operator, although neither a commit nor progress was lost")
 		require.False(m.t, m.degraded(degradedResent))
 	}
 	if h := m.status().Held; h != nil && nowMilli() >= m.decideAt {
-		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due, Since: m.since(h)})
+		m.s.Decide("a-delay", 0, offset.Decision{Below: h.Below, Due: h.Due})
 	}
-	if m.degraded(degradedRulesChanged) {
-		require.False(m.t, m.exact, "the rules matter in spite of the progress topic")
-		m.crash()
-		_, metadata, _ := m.group.committed()
-		info, err := offset.Inspect(metadata)
-		require.NoError(m.t, err)
-		m.source.Fingerprint = uint64(uint32(info.Fingerprint))
-		m.start()
-	}
+	require.False(m.t, m.degraded(degradedRulesChanged))
 	if at, _, _ := m.group.committed(); m.carries() && !m.byAge && at > m.topic.logStart() && m.r.IntN(4) == 0 {
 		m.topic.cut(at)
 	}
-}
-
-// since returns the operator's --since. It is 0, except for the hold that a truncation begins without the progress topic. That one
-// covers delivered copies too, and the truncation's time tells them from the pending ones.
-func (m *writeModel) since(h *Held) int64 {
-	onlyCopies := h.Due == 0
-	causedByTruncation := m.unheldTruncationAt > m.decideAt
-	if m.exact || !onlyCopies || !causedByTruncation {
-		return 0
-	}
-	return m.unheldTruncationAt + 1
 }
 
 type carryMode uint8
@@ -471,12 +434,9 @@ func newWriteModel(w *harness, seed uint64, exactlyOnce bool, carry carryMode) *
 		sparse: []int{2, 2, 5, 20}[r.IntN(4)],
 		names:  map[string]*producedRecord{}, controls: map[int64][]*producedRecord{}, counted: map[*Scheduler]float64{},
 	}
-	w.exactlyOnce, w.metadataLimit = exactlyOnce, cmp.Or(*fixedLimit, 256<<r.IntN(5))
-	if w.progress.use {
-		w.metadataLimit = max(w.metadataLimit, offset.MinProgressLimit)
-		m.exact, m.toggles = seed%2 == 0, seed%2 == 1
-		w.progress.latency = time.Duration(1+seed%4*30) * time.Millisecond
-	}
+	w.exactlyOnce, w.metadataLimit = exactlyOnce, cmp.Or(*fixedLimit, offset.MinProgressLimit<<max(r.IntN(5)-1, 0))
+	m.losesProgress = seed%2 == 1
+	w.progress.latency = time.Duration(1+seed%4*30) * time.Millisecond
 	w.topic.keys, w.limit = 20, []int64{small / 4, small / 2, 2 * small, 64 << 20}[r.IntN(4)]
 	w.topic.fetchTime, w.topic.recall.wait, w.out.ack = m.millis(200), m.millis(100), time.Millisecond+m.millis(300)
 	w.topic.appends.createTime, w.out.ordered = r.IntN(2) == 0, true
@@ -580,9 +540,7 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 			})
 		}
 	}
-	if *fixedLimit == 0 || *fixedLimit >= offset.MinProgressLimit { // Changes need the progress topic.
-		require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
-	}
+	require.GreaterOrEqual(t, changed, runs, "too few changes were confirmed")
 }
 
 // A backlog in random due order is the worst case for the completed set: any prefix of the log

@@ -18,15 +18,13 @@ const (
 	ordersFetch = 100 * time.Millisecond // for 50 records, so reading the timers of all orders takes 2.4 s
 )
 
-// withDueOrder runs a test on a running scheduler whose source keeps due order, in each mode of commits and delivery.
+// withDueOrder runs a test on a running scheduler whose source keeps due order, in each delivery mode.
 func withDueOrder(t *testing.T, f func(t *testing.T, w *harness)) {
 	t.Helper()
-	for name, c := range map[string]struct{ exact, exactlyOnce bool }{
-		"exact": {exact: true}, "predicted": {}, "exactly-once": {exact: true, exactlyOnce: true},
-	} {
+	for name, exactlyOnce := range map[string]bool{"at-least-once": false, "exactly-once": true} {
 		t.Run(name, func(t *testing.T) {
-			withProgress(t, c.exact, func(t *testing.T, w *harness) {
-				w.startInDueOrder(c.exactlyOnce)
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.startInDueOrder(exactlyOnce)
 				f(t, w)
 			})
 		})
@@ -237,7 +235,7 @@ func TestWaitForDueOrderIsBounded(t *testing.T) {
 		}, readTime},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withProgress(t, true, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				w.startInDueOrder(false)
 				w.stopCleanly()
 				c.prepare(w)

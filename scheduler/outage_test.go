@@ -119,7 +119,6 @@ func (p *provider) settled() {
 	}
 	o, _, _ := p.w.group.committed()
 	require.EqualValues(t, p.w.topic.end, o)
-	require.Zero(t, p.w.status().CommitDropped)
 	require.Zero(t, p.w.s.parts.Budget.Used())
 }
 

@@ -56,7 +56,7 @@ func TestPartitionsTakeTurnsToPrefetchFromSlowBroker(t *testing.T) {
 }
 
 func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6}
 		logs := l.logs()
 		l.start(w, logs, l.broker(logs), bucket.NewBudget(512<<10))
@@ -66,7 +66,7 @@ func TestLatePayloadsNameScatteredReadsAndTheCache(t *testing.T) {
 }
 
 func TestManyRereadsAskForACacheAlthoughNothingIsLate(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e9}
 		logs := l.logs()
 		l.start(w, logs, l.broker(logs), bucket.NewBudget(512<<10))
@@ -78,7 +78,7 @@ func TestManyRereadsAskForACacheAlthoughNothingIsLate(t *testing.T) {
 }
 
 func TestLatePayloadsDoNotAskForCacheThatIsSet(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		l := readsWorkload{Partitions: 1, Records: 6000, BatchRecords: 15, Span: 30 * time.Second, Bandwidth: 1e6, Budget: 512 << 10, CacheSize: 64 << 10}
 		logs := l.logs()
 		l.start(w, logs, l.broker(logs), bucket.NewBudget(l.Budget))

@@ -2,12 +2,9 @@ package scheduler
 
 import (
 	"errors"
-	"slices"
 	"strconv"
 	"testing"
 	"time"
-
-	"delay-scheduler/internal/kafkaio"
 
 	"github.com/stretchr/testify/require"
 )
@@ -137,16 +134,13 @@ func TestPriorityPassReadsTheCache(t *testing.T) {
 	})
 }
 
-// Without the progress topic, a commit that cannot describe the overtaking records makes a clean restart repeat them.
-func TestOvertakingRecordsFitInPredictedCommit(t *testing.T) {
+func TestCleanRestartRepeatsNoOvertakingRecord(t *testing.T) {
 	slow(t)
-	withProgress(t, false, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		const each = 6000
 		w.limit = 4 << 20
 		w.out.capacity = 100
 		w.out.slow["a"] = 500 * time.Millisecond
-		var sizes []int
-		w.group.stored = func(c kafkaio.Commit) { sizes = append(sizes, len(c.Metadata)) }
 		w.start()
 		for i := range each {
 			w.topic.putLarge(4000, delayHeaders("a", time.Second)...)
@@ -157,8 +151,6 @@ func TestOvertakingRecordsFitInPredictedCommit(t *testing.T) {
 		w.restart(false)
 		w.after(time.Minute)
 		w.once(2 * each)
-		t.Logf("the largest commit has %d characters", slices.Max(sizes))
-		require.Less(t, slices.Max(sizes), 1024)
 	})
 }
 
@@ -183,7 +175,7 @@ func TestLargeRecordsInManyPartitionsAreRefetchedOnce(t *testing.T) {
 // A lone lane has little due if it has few records. It gets a priority pass only while it cannot have a main pass.
 func TestLoneLaneHasOnePassAtATime(t *testing.T) {
 	for _, mainMayStart := range []bool{true, false} {
-		withProgress(t, true, func(t *testing.T, w *harness) {
+		withHarness(t, func(t *testing.T, w *harness) {
 			w.limit = small
 			w.start()
 			w.after(3 * time.Second)

@@ -249,13 +249,13 @@ func TestTruncationDoesNotRepeatRescheduledRecord(t *testing.T) {
 // Kafka deletes the original while no scheduler runs, so only its due time could tell whether it was sent.
 func TestPostponingSentRecordThatKafkaDeletedDoesNotResendIt(t *testing.T) {
 	withChanges(t, func(t *testing.T, w *verifier) {
-		w.predictionOnly()
 		pin, original := w.add("", time.Hour), w.add("", 3*time.Second)
 		w.start()
 		w.after(2 * time.Second)
 		w.ask()
 		w.after(4 * time.Second)
 		w.crash()
+		w.predictCommit()
 		w.writeChange(w.recordAt(original), time.Minute)
 		w.topic.cut(original + 1)
 		delete(w.records, pin)

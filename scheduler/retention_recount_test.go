@@ -50,7 +50,7 @@ func TestEndedRecordsAreNoLongerAtRisk(t *testing.T) {
 }
 
 func TestOneRecordAtRiskIsFoundAmongManyCancelledOnes(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		const n = 10_000 // more than a recount samples
 		w.retention = 24 * time.Hour
 		for i := range n {

@@ -19,7 +19,7 @@ func TestWaitForTheSearchLosesAndRepeatsNothing(t *testing.T) {
 	for seed := range testseed.Range(t, 40) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			withProgress(t, r.IntN(4) > 0, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				w.drawThresholds(seed)
 				w.exactlyOnce = r.IntN(2) == 0
 				w.limit = []int64{256 << 10, 64 << 20}[r.IntN(2)]

@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,7 +23,7 @@ func dueAgo(name string, ago time.Duration) []delay.Header {
 }
 
 func TestRecordReadDuringTheSearchIsSortedInAmongThoseSetAside(t *testing.T) {
-	withProgress(t, true, func(t *testing.T, w *harness) {
+	withHarness(t, func(t *testing.T, w *harness) {
 		w.source.DueOrder = true
 		w.searching()
 		w.in2003()
@@ -47,7 +46,7 @@ func TestRecordsMovedBetweenStrictLanesKeepTheirPayloads(t *testing.T) {
 	for seed := range testseed.Range(t, 20) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			withProgress(t, true, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				w.drawThresholds(seed)
 				w.source.DueOrder = true
 				w.exactlyOnce = r.IntN(2) == 0
@@ -94,20 +93,17 @@ func TestRecordsMovedBetweenStrictLanesKeepTheirPayloads(t *testing.T) {
 }
 
 func TestUnnamedRecordDoesNotExpireBehindOneThatWaitsForTheSearch(t *testing.T) {
-	for _, tc := range []struct {
-		exact bool
-		left  time.Duration
-	}{{false, 8 * time.Second}, {true, 8 * time.Second}, {true, setAsideAfter / 2}} {
-		withProgress(t, tc.exact, func(t *testing.T, w *harness) {
+	for _, left := range []time.Duration{8 * time.Second, setAsideAfter / 2} {
+		withHarness(t, func(t *testing.T, w *harness) {
 			w.searching()
 			w.in2003()
 			named := w.topic.addNamed("no expiry", "a", time.Second)
-			unnamed := w.topic.addExpiring(2*time.Second, time.Minute+tc.left)
+			unnamed := w.topic.addExpiring(2*time.Second, time.Minute+left)
 			w.after(time.Minute)
 			w.start()
 			w.after(10 * time.Second)
-			require.Contains(t, w.sentTo("a"), unnamed, "%+v", tc)
-			require.Equal(t, tc.exact, !slices.Contains(w.sentTo("a"), named), "the wait goes on only if the unnamed record can pass")
+			require.Contains(t, w.sentTo("a"), unnamed, left)
+			require.NotContains(t, w.sentTo("a"), named)
 		})
 	}
 }
@@ -117,7 +113,7 @@ func TestRecordSetAsideDoesNotOvertakeAnUnnamedOne(t *testing.T) {
 		budget  int64
 		resumed Limit
 	}{{256 << 10, Limit{}}, {256 << 10, Limit{Rate: 500}}, {64 << 20, Limit{}}, {64 << 20, Limit{Rate: 500}}} {
-		withProgress(t, true, func(t *testing.T, w *harness) {
+		withHarness(t, func(t *testing.T, w *harness) {
 			w.source.DueOrder = true
 			w.limit = tc.budget
 			w.topic.recall.wait = 50 * time.Millisecond

@@ -90,7 +90,7 @@ func TestUnnamedRecordsPassThoseThatWaitForTheSearch(t *testing.T) {
 		exactlyOnce bool
 		limit       int64
 	}{{false, 64 << 20}, {true, 64 << 20}, {false, 512 << 10}, {true, 512 << 10}} {
-		withProgress(t, true, func(t *testing.T, w *harness) {
+		withHarness(t, func(t *testing.T, w *harness) {
 			w.exactlyOnce, w.limit = tc.exactlyOnce, tc.limit
 			w.searching()
 			var named, unnamed []int64
@@ -133,7 +133,7 @@ func TestShortWaitForTheSearchKeepsDueOrder(t *testing.T) {
 
 func TestOnlyALongStopMakesBarelyOverdueRecordWait(t *testing.T) {
 	for stop, waits := range map[time.Duration]bool{4 * time.Second: false, 10 * time.Second: true} {
-		withProgress(t, true, func(t *testing.T, w *harness) {
+		withHarness(t, func(t *testing.T, w *harness) {
 			requests := w.searching()
 			w.start()
 			w.topic.addNamed("n", "a", time.Minute+stop-time.Second)

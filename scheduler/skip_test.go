@@ -6,9 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/internal/kafkaio"
-	"delay-scheduler/internal/offset"
 )
 
 // history is a number of consecutive completed offsets that is large enough for a commit to list them as a skip range.
@@ -112,26 +109,4 @@ func TestRecordsWrittenAfterSentOnesWereTruncatedAreSent(t *testing.T) {
 			require.Len(t, w.out.all(), 1+history+200)
 		})
 	}
-}
-
-func TestCommitListsNoSkipRangesWithoutLeaderEpochs(t *testing.T) {
-	withHarness(t, func(t *testing.T, w *harness) {
-		w.predictionOnly()
-		w.start()
-		w.topic.add("a", time.Hour)
-		w.deliverHistory()
-		skippable := func() int64 {
-			_, metadata, _ := w.group.committed()
-			info, err := offset.Inspect(metadata)
-			require.NoError(t, err)
-			return info.Skippable
-		}
-		require.EqualValues(t, history, skippable())
-		w.topic.notify(kafkaio.Batch{Reached: offset.Position{Next: w.topic.end}})
-		w.topic.change(func() { w.topic.last.Close() })
-		w.after(time.Second)
-		w.rebalanceGroup(time.Millisecond, true)
-		w.after(5 * time.Second)
-		require.Zero(t, skippable())
-	})
 }

@@ -10,7 +10,6 @@ import (
 
 	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
-	"delay-scheduler/internal/offset"
 	"delay-scheduler/retry"
 )
 
@@ -73,29 +72,6 @@ func TestEvictedSnoozesAreDeliveredWithAttemptZero(t *testing.T) {
 		w.after(time.Hour + time.Minute)
 		require.Positive(t, w.valueOf(w.s.metrics.refetched))
 		w.out.set(func() { require.Equal(t, map[string]int{"0": 400}, attempts) })
-	})
-}
-
-// Release 1.0.0 refuses a snooze at the last attempt, and skips a refused record unless the commit lists it as pending.
-func TestCommitListsPendingSnoozeThatEarlierReleaseRefuses(t *testing.T) {
-	withProgress(t, false, func(t *testing.T, w *harness) {
-		w.retrying(3, time.Second)
-		w.start()
-		pending := w.snooze(3, time.Hour)
-		sent := w.snooze(3, time.Second)
-		skippedAsRefused := func(at int64) bool {
-			done, _ := w.committedSet().IsDone(offset.Key{Due: offset.Refused, Offset: at}, 0, offset.Placement{}, 0, true, false)
-			return done
-		}
-		for range 2 {
-			w.after(10 * time.Second)
-			require.False(t, skippedAsRefused(pending))
-			require.True(t, skippedAsRefused(sent))
-			w.crash()
-			w.start()
-		}
-		w.after(time.Hour)
-		require.Equal(t, []int64{sent, pending}, w.sentTo("a"))
 	})
 }
 

@@ -23,6 +23,7 @@ func unorderedCommits(w *harness, before int) (earlier, later storedCommit) {
 	w.start()
 	w.after(5 * time.Second)
 	w.crash()
+	w.predictCommit()
 	earlier = w.group.save()
 
 	limits.set("a", Limit{Rate: 1})
@@ -31,6 +32,7 @@ func unorderedCommits(w *harness, before int) (earlier, later storedCommit) {
 	limits.set("a", Limit{Paused: true})
 	w.after(3 * time.Second)
 	w.crash()
+	w.predictCommit()
 	limits.set("a", Limit{})
 	return earlier, w.group.save()
 }
@@ -42,7 +44,7 @@ func withUnorderedCommits(t *testing.T, f func(t *testing.T, w *harness, earlier
 			if before > 1 {
 				slow(t)
 			}
-			withProgress(t, false, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				earlier, later := unorderedCommits(w, before)
 				w.limit = small / 8
 				w.topic.change(func() { w.topic.fetchTime = 10 * time.Millisecond })
@@ -81,7 +83,7 @@ func TestUnorderedGroupThatSentPartOfBacklogCausesHold(t *testing.T) {
 func TestGroupsAreOrderedIfLatestDeliveryIsBelowWatermark(t *testing.T) {
 	for name, goesBack := range map[string]bool{"restart": false, "back to the old group": true} {
 		t.Run(name, func(t *testing.T) {
-			withProgress(t, false, func(t *testing.T, w *harness) {
+			withHarness(t, func(t *testing.T, w *harness) {
 				limits := w.limits()
 				limits.set("a", Limit{Paused: true})
 				w.topic.add("b", time.Second)
@@ -93,11 +95,13 @@ func TestGroupsAreOrderedIfLatestDeliveryIsBelowWatermark(t *testing.T) {
 				w.start()
 				w.after(5 * time.Second)
 				w.crash()
+				w.predictCommit()
 				theirs := w.group.save()
 				limits.set("a", Limit{})
 				w.start()
 				w.after(5 * time.Second)
 				w.crash()
+				w.predictCommit()
 				ours := w.group.save()
 				if goesBack {
 					ours, theirs = theirs, ours

@@ -53,8 +53,6 @@ type verifier struct {
 	ruleChanges   ruleChanges
 	firstCommitAt atomic.Int64
 
-	togglingTruncations []int64 // when the log was truncated, in a run that switches the progress topic off and on
-
 	lostCommits    []lostCommit
 	lostVerdicts   *offset.Set // the commit that was lost last
 	onlyExpiry     bool        // commits are lost in no other way
@@ -155,7 +153,7 @@ func (l *verifier) mayRepeat(first, second sent) bool {
 	unacknowledged := slices.ContainsFunc(l.drainsRunOut, func(end int64) bool { return at <= end && end <= at+l.out.ack.Milliseconds() })
 	uncommitted := at <= l.forgot || first.port.room == 0 && (crashed || unacknowledged)
 	zombie := l.byZombie(first) || l.byZombie(second)
-	return uncommitted || zombie || l.repeatsAfterLostCommit(first, second) || l.repeatsAfterTruncation(first, second)
+	return uncommitted || zombie || l.repeatsAfterLostCommit(first, second)
 }
 
 // fault describes the guarantee that a delivery violates, or returns "".
