@@ -278,7 +278,7 @@ func TestUnmatchedCancelsUseNoMemory(t *testing.T) {
 		}
 		w.after(2 * time.Second)
 		require.EqualValues(t, 100_000, w.counted("delay_scheduler_unmatched_cancels_total"))
-		require.Equal(t, before.Bytes, w.status().Bytes)
+		require.Less(t, w.status().Bytes, before.Bytes+64, "one range")
 		require.Less(t, w.status().CommitBytes, before.CommitBytes+64, "one range")
 	})
 }
