@@ -19,9 +19,9 @@ func BenchmarkRecord(b *testing.B) {
 					i++
 					lane := uint64(i % int64(lanes))
 					t.Read(i, i, lane, false)
-					t.Due(i, i, lane)
+					t.Due(i, i)
 					if o := i - int64(inFlight); o > 0 {
-						t.Complete(o, o, uint64(o%int64(lanes)))
+						t.Complete(o, o)
 					}
 				}
 			})
@@ -49,18 +49,18 @@ func BenchmarkScattered(b *testing.B) {
 			for o := range int64(window) {
 				t.Read(base+o, 1<<60, 1, false)
 			}
-			t.prediction.lastDue = noKey
+			t.order.lastDue = noKey
 			b.StartTimer()
 		}
 		o := base + order[i]
 		due := base + int64(i)
-		t.Due(o, due, 1)
-		t.Complete(o, due, 1)
+		t.Due(o, due)
+		t.Complete(o, due)
 		i++
 	}
 }
 
-// parkedTracker returns a tracker with 300,000 records in a failing lane and 10,000 exceptions in other lanes, spread over
+// parkedTracker returns a tracker with 300,000 records in a failing lane and 10,000 overdue ones in other lanes, spread over
 // 1.5 million offsets.
 func parkedTracker() *Tracker {
 	t := New(Options{})
@@ -74,45 +74,29 @@ func parkedTracker() *Tracker {
 			lane = 2
 		}
 		t.Read(o, o, lane, false)
-		t.Due(o, o, lane)
+		t.Due(o, o)
 		if lane != 2 && (r.IntN(others) != 0 || o == window-1) {
-			t.Complete(o, o, lane)
+			t.Complete(o, o)
 		}
 	}
 	return t
 }
 
-func BenchmarkEncodeTenThousandExceptions(b *testing.B) {
+func BenchmarkEncode(b *testing.B) {
 	t := parkedTracker()
-	for _, limit := range []int{4096, 1 << 20} {
-		b.Run(fmt.Sprintf("limit=%d", limit), func(b *testing.B) {
-			b.ReportAllocs()
-			var e Encoded
-			for b.Loop() {
-				e = t.Encode(limit)
-			}
-			b.ReportMetric(float64(len(e.Metadata)), "chars")
-			b.ReportMetric(float64(e.Dropped), "dropped")
-			b.ReportMetric(float64(t.Exceptions()), "exceptions")
-		})
-	}
-}
-
-func BenchmarkExceptions(b *testing.B) {
-	t := parkedTracker()
+	commitExactly(b, t, new(memoryLog), 4096)
+	b.ReportAllocs()
 	for b.Loop() {
-		t.Exceptions()
+		t.Journal().Encode(4096, nil, 0)
 	}
 }
 
 // BenchmarkRestore measures the rebuild of a partition in which some records are pending.
 func BenchmarkRestore(b *testing.B) {
 	t := parkedTracker()
-	e := t.Encode(1 << 20)
-	set, err := Decode(e.Metadata, TopicID{}, e.Offset)
-	if err != nil {
-		b.Fatal(err)
-	}
+	log := new(memoryLog)
+	e := commitExactly(b, t, log, 4096)
+	set := load(b, e, log)
 	b.ReportAllocs()
 	var again *Tracker
 	o := t.Next()
@@ -133,7 +117,7 @@ func BenchmarkRestore(b *testing.B) {
 
 func BenchmarkDecode(b *testing.B) {
 	t := parkedTracker()
-	e := t.Encode(4096)
+	e := commitExactly(b, t, new(memoryLog), 4096)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := Decode(e.Metadata, TopicID{}, e.Offset); err != nil {

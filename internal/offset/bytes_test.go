@@ -3,6 +3,7 @@ package offset
 import (
 	"runtime"
 	"testing"
+	"time"
 	"unsafe"
 
 	"github.com/stretchr/testify/require"
@@ -12,10 +13,6 @@ func TestSizeConstantsMatchStructSizes(t *testing.T) {
 	t.Parallel()
 	require.EqualValues(t, pageBytes, unsafe.Sizeof(page{}))
 	require.EqualValues(t, wordsBytes, unsafe.Sizeof([pageWords]uint64{}))
-	require.EqualValues(t, keyBytes, unsafe.Sizeof(Key{}))
-	require.EqualValues(t, blockBytes, unsafe.Sizeof(block{}))
-	require.EqualValues(t, sampleBytes, unsafe.Sizeof(dueSample{}))
-	require.LessOrEqual(t, unsafe.Sizeof(lane{}), uintptr(laneBytes))
 	require.LessOrEqual(t, unsafe.Sizeof(segment{}), uintptr(segmentBytes))
 }
 
@@ -42,50 +39,54 @@ func TestMemoryEstimateIsWithinAQuarterOfMeasuredHeap(t *testing.T) {
 		{"became sparse", func(tr *Tracker) {
 			for o := range int64(n) {
 				tr.Read(o, o, 1, false)
-				tr.Due(o, o, 1)
+				tr.Due(o, o)
 				if o%1000 != 0 {
-					tr.Complete(o, o, 1)
+					tr.Complete(o, o)
 				}
 			}
 		}},
 		{"many open", func(tr *Tracker) {
-			for o := range int64(n / 4) {
+			for o := range int64(n) {
 				tr.Read(o, o, uint64(o%3), false)
-				tr.Due(o, o, uint64(o%3))
-			}
-		}},
-		{"many lanes", func(tr *Tracker) {
-			for o := range int64(20_000) {
-				tr.Read(o, o, uint64(2+o%5000), false)
-				tr.Due(o, o, uint64(2+o%5000))
+				tr.Due(o, o)
 			}
 		}},
 		{"open in disorder", func(tr *Tracker) {
-			due, at := scatter(n / 4)
-			for o := range int64(n / 4) {
+			due, at := scatter(n)
+			for o := range int64(n) {
 				tr.Read(o, due(o), 1, false)
 			}
 			for i := range at {
 				o := at[int64(i)*7919%int64(len(at))]
-				tr.Due(o, due(o), 1)
+				tr.Due(o, due(o))
 			}
 		}},
 		{"restored", func(tr *Tracker) {
 			former := New(Options{})
-			for o := range int64(n / 10) {
+			for o := range int64(n) {
 				former.Read(o, 1000+o, 1, false)
 				if o%3 == 1 {
-					former.Complete(o, 1000+o, 1)
+					former.Complete(o, 1000+o)
 				}
 			}
 			tr.Restore(former.Snapshot())
 		}},
-		{"completed early", func(tr *Tracker) {
-			for o := range int64(n / 10) {
+		{"restored by due time", func(tr *Tracker) {
+			pending := make([]span, n/10)
+			for i := range pending {
+				pending[i] = span{int64(3 * i), int64(3*i + 1)}
+			}
+			tr.Restore(&Set{segments: []segment{{to: n, pending: pending}}})
+		}},
+		{"not in the progress topic yet", func(tr *Tracker) {
+			j := tr.Journal()
+			j.NextWrite(4096, 0, time.Hour)
+			for o := range int64(n / 20) {
 				tr.Read(o, 1000+o, 1, false)
-				if o > 0 {
-					tr.Complete(o, 1000+o, 1)
+				if o%2 == 1 {
+					tr.Complete(o, 1000+o)
 				}
+				j.Maintain()
 			}
 		}},
 	}

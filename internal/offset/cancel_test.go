@@ -2,7 +2,6 @@ package offset
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,26 +18,22 @@ func TestCancelAdvancesWatermark(t *testing.T) {
 	tr := New(Options{})
 	for offset := range int64(6) {
 		tr.Read(offset, 1000, 7, false)
-		tr.Due(offset, 1000, 7)
+		tr.Due(offset, 1000)
 	}
-	tr.Complete(5, 1000, 7)
+	tr.Complete(5, 1000)
 	for _, offset := range []int64{0, 1, 3} {
 		require.True(t, tr.Cancel(offset))
 		require.False(t, tr.Cancel(offset))
 	}
-	e := tr.Encode(4096)
+	e := commitAlone(t, tr, 4096)
 	require.EqualValues(t, 2, e.Offset)
+	require.Equal(t, []span{{3, 4}, {5, 6}}, decoded(t, e).exact.tail)
 	require.Equal(t, []span{{2, 3}, {4, 5}}, decoded(t, e).segments[0].pending)
-
-	tr.Discard(3, 1000, 7)
-	require.Equal(t, 4, tr.Open())
-	require.Equal(t, e, tr.Encode(4096))
 }
 
 func TestCommitKeepsReceiptsOfLastTwoControlRecords(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	tr := New(Options{})
-	tr.SetFormat(DS2)
 	tr.Read(0, 1000, 7, false)
 	var all [][]Outcome
 	for control := range int64(40) {
@@ -48,7 +43,7 @@ func TestCommitKeepsReceiptsOfLastTwoControlRecords(t *testing.T) {
 		}
 		all = append(all, outcomes)
 		tr.AddReceipt(NewReceipt(control, outcomes))
-		s := decoded(t, tr.Encode(4096))
+		s := decoded(t, commitAlone(t, tr, 4096))
 		require.Equal(t, control+1, s.Floor)
 		for at := max(control-1, 0); at <= control; at++ {
 			receipt, ok := s.Receipt(at)
@@ -58,55 +53,33 @@ func TestCommitKeepsReceiptsOfLastTwoControlRecords(t *testing.T) {
 			}
 		}
 	}
-	require.EqualValues(t, 40, decoded(t, tr.Encode(100)).Floor, "receipts make way for the floor")
+	require.EqualValues(t, 40, decoded(t, commitAlone(t, tr, 120)).Floor, "receipts make way for the floor")
 	require.EqualValues(t, 30, tr.Snapshot().Below(30).Floor)
 }
 
 func TestCommitUsesFormat1UnlessItsContentNeedsFormat2(t *testing.T) {
 	tr := New(Options{})
-	tr.SetFormat(DS2AllLanes)
 	tr.Read(0, 1000, 7, false)
-	require.Equal(t, 1, Version(tr.Encode(4096).Metadata))
+	require.Equal(t, 1, Version(commitAlone(t, tr, 4096).Metadata))
 	tr.AddReceipt(NewReceipt(1, nil))
 	tr.Advance(2)
 	tr.DropReceipts()
-	require.Equal(t, 2, Version(tr.Encode(4096).Metadata))
-	tr.SetFormat(DS1)
-	require.Equal(t, 1, Version(tr.Encode(4096).Metadata))
-	tr.SetFormat(DS2)
+	require.Equal(t, 2, Version(commitAlone(t, tr, 4096).Metadata))
 	tr.Cancel(0)
-	require.Equal(t, 1, Version(tr.Encode(4096).Metadata))
+	require.Equal(t, 1, Version(commitAlone(t, tr, 4096).Metadata))
 }
 
-func TestCommitWithManyLanesLosesNoRecord(t *testing.T) {
+func TestCommitWithManyLanesLosesAndRepeatsNoRecord(t *testing.T) {
 	const n, lanes = 4000, 40
-	laneOf := func(offset int64) uint64 { return uint64(10 + offset%lanes) }
-	done := func(offset int64) bool { return offset%lanes == 0 || offset < 100+20*(offset%lanes) && offset != 1 }
-	tr := New(Options{})
-	tr.SetFormat(DS2AllLanes)
-	for offset := range int64(n) {
-		tr.Read(offset, 1000, laneOf(offset), false)
-		if tr.Due(offset, 1000, laneOf(offset)); done(offset) {
-			tr.Complete(offset, 1000, laneOf(offset))
-		}
-	}
-	wide := tr.Encode(4096)
-	require.Equal(t, 2, Version(wide.Metadata))
-	require.False(t, wide.Crowded)
-	restoring := New(Options{Start: wide.Offset})
-	restoring.Restore(decoded(t, wide))
-	narrow := restoring.Encode(4096)
-	require.Equal(t, 1, Version(narrow.Metadata))
-
-	for _, e := range []Encoded{wide, narrow} {
-		again := New(Options{Start: e.Offset})
-		again.Restore(decoded(t, e))
+	wide := stored(t, "many-lanes")
+	require.True(t, decoded(t, wide).segments[0].hasManyLanes())
+	repeated := commitAlone(t, restored(decoded(t, wide)), 4096)
+	for _, e := range []Encoded{wide, repeated} {
+		require.Equal(t, 2, Version(e.Metadata))
+		again := restored(decoded(t, e))
 		for offset := e.Offset; offset < n; offset++ {
-			found := again.Read(offset, 1000, laneOf(offset), false)
-			require.True(t, found == done(offset) || !found && e == narrow, "offset %d", offset)
+			done := offset%lanes == 0 || offset < 100+20*(offset%lanes) && offset != 1
+			require.Equal(t, done, again.Read(offset, 1000, uint64(10+offset%lanes), false), "offset %d", offset)
 		}
 	}
-	tr.SetFormat(DS2)
-	require.True(t, tr.Encode(4096).Crowded)
-	require.False(t, slices.ContainsFunc(decoded(t, tr.Encode(4096)).segments, func(s segment) bool { return s.hasManyLanes() }))
 }

@@ -98,8 +98,8 @@ func TestReachedReturnsOffsetAfterLastRecordRead(t *testing.T) {
 	for o := range int64(5) {
 		tracker.Read(7+o, 100-o, 1, false)
 	}
-	tracker.Due(9, 98, 1)
-	tracker.Complete(9, 98, 1)
+	tracker.Due(9, 98)
+	tracker.Complete(9, 98)
 	require.EqualValues(t, 12, tracker.Snapshot().Reached())
 }
 

@@ -20,11 +20,11 @@ func trackerOf(records string) *Tracker {
 			tr.Read(at, 9000, 7, false)
 		case 'w':
 			tr.Read(at, at, 8, false)
-			tr.Due(at, at, 8)
+			tr.Due(at, at)
 		default:
 			tr.Read(at, at, 7, false)
-			tr.Due(at, at, 7)
-			tr.Complete(at, at, 7)
+			tr.Due(at, at)
+			tr.Complete(at, at)
 		}
 	}
 	return tr
@@ -35,8 +35,9 @@ func listedSet(t *testing.T, records string) *Set {
 	return load(t, commitExactly(t, trackerOf(records), log, MinProgressLimit), log)
 }
 
+// predictedSet is the commit by due time of trackerOf(records).
 func predictedSet(t *testing.T, records string) *Set {
-	return load(t, trackerOf(records).Encode(4096), nil)
+	return decoded(t, stored(t, "records:"+records))
 }
 
 func TestCompareOrdersCommitsOfEitherForm(t *testing.T) {
@@ -106,28 +107,11 @@ func TestCompareOfListedSetsMatchesModel(t *testing.T) {
 }
 
 // judgedAhead is like predictedSet, for an owner whose scan has found a copy beyond all the records. That hides how far it has read.
-func judgedAhead(t *testing.T, tr *Tracker) *Set {
-	tr.SetFormat(DS2)
-	tr.RejectCopyAhead(100)
-	tr.ObserveLog(0, 101)
-	tr.JudgedAhead(101)
-	set := load(t, tr.Encode(4096), nil)
+// After the records it has read further ones, which are all due at 0.
+func judgedAhead(t *testing.T, records, further string) *Set {
+	set := decoded(t, stored(t, "judged-ahead:"+records+"+"+further))
 	require.EqualValues(t, 101, set.Reached())
 	return set
-}
-
-// readOverdue is like trackerOf, for further records that are all due at 0.
-func readOverdue(tr *Tracker, records string) *Tracker {
-	for _, state := range records {
-		at := tr.Next()
-		if state == 'w' {
-			tr.Read(at, 0, 8, false)
-			continue
-		}
-		tr.Read(at, 0, 7, false)
-		tr.Complete(at, 0, 7)
-	}
-	return tr
 }
 
 func TestCompareCountsUnreadRecordsAsPending(t *testing.T) {
@@ -137,8 +121,8 @@ func TestCompareCountsUnreadRecordsAsPending(t *testing.T) {
 		{"an earlier record is done too", "pdd", "wd"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			before := judgedAhead(t, trackerOf("pwd"))
-			after := judgedAhead(t, readOverdue(trackerOf(c.first), c.further))
+			before := judgedAhead(t, "pwd", "")
+			after := judgedAhead(t, c.first, c.further)
 			require.Equal(t, Ahead, after.Compare(before))
 			require.Equal(t, Behind, before.Compare(after))
 		})
@@ -146,17 +130,17 @@ func TestCompareCountsUnreadRecordsAsPending(t *testing.T) {
 }
 
 func TestCompareFindsRecordsDoneBeyondTheOthersEnd(t *testing.T) {
-	further := judgedAhead(t, readOverdue(trackerOf("pwd"), "d"))
-	earlier := judgedAhead(t, trackerOf("pdd"))
+	further := judgedAhead(t, "pwd", "d")
+	earlier := judgedAhead(t, "pdd", "")
 	require.Equal(t, Diverged, further.Compare(earlier))
 }
 
 // Only the record at offset 2 can tell whether the other group has sent something that ours has not.
 func TestCompareCannotOrderLaneThatOnlyOneCommitNames(t *testing.T) {
 	const backlog = "wwwwwwwwd"
-	theirs := judgedAhead(t, trackerOf("pwdd"))
-	sent := judgedAhead(t, readOverdue(trackerOf("pwdd"), backlog))
-	unsent := judgedAhead(t, readOverdue(trackerOf("pwwd"), backlog))
+	theirs := judgedAhead(t, "pwdd", "")
+	sent := judgedAhead(t, "pwdd", backlog)
+	unsent := judgedAhead(t, "pwwd", backlog)
 	require.Equal(t, sent, unsent)
 	require.NotZero(t, theirs.Compare(unsent)&Ahead)
 }

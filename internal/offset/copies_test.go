@@ -18,7 +18,6 @@ type judging struct {
 
 func newJudging(seed uint64) *judging {
 	j := &judging{Tracker: New(Options{}), r: rand.New(rand.NewPCG(seed, 3)), verdicts: map[int64]Verdict{}}
-	j.SetFormat(DS2)
 	j.ExpectCopies()
 	j.ObserveLog(0, 0)
 	return j
@@ -41,14 +40,13 @@ func (j *judging) read(n int, copies float64) {
 			continue
 		}
 		if j.Read(at, math.MaxInt32, 5, false); j.r.IntN(2) == 0 {
-			j.Complete(at, math.MaxInt32, 5)
+			j.Complete(at, math.MaxInt32)
 		}
 	}
 }
 
 func restored(s *Set) *Tracker {
 	t := New(Options{Start: s.Offset})
-	t.SetFormat(DS2)
 	t.Restore(s)
 	return t
 }
@@ -64,35 +62,28 @@ func (j *judging) requireVerdictsIn(t *testing.T, s *Set) {
 	}
 }
 
-func TestCommitCutToSizeLimitStillListsRejectedCopies(t *testing.T) {
-	var empty, cut int
+func TestCommitListsEveryRejectedCopyOrDoesNotFit(t *testing.T) {
+	var tooLarge, linked int
 	for seed := range uint64(200) {
-		j := newJudging(seed)
+		j, log := newJudging(seed), new(memoryLog)
 		j.read(j.r.IntN(1500), []float64{0.01, 0.1, 0.9}[j.r.IntN(3)])
 		limit := 60 + j.r.IntN(600)
-		e := j.Encode(limit)
-		require.LessOrEqual(t, len(e.Metadata), limit)
-		if e.Metadata == "" {
-			empty++
+		e, fits := tryCommit(t, j.Tracker, log, limit, nil, 0)
+		if !fits {
+			tooLarge++
 			continue
 		}
-		if e.Dropped > 0 {
-			cut++
-		}
+		linked += len(log.values)
+		require.LessOrEqual(t, len(e.Metadata), limit)
 		require.Equal(t, 3, Version(e.Metadata))
-		s, err := Decode(e.Metadata, TopicID{}, e.Offset)
-		require.NoError(t, err)
+		s := load(t, e, log)
 		j.requireVerdictsIn(t, s)
-
-		again := restored(s).Encode(4096) // The restored tracker has read nothing yet.
-		if s.Judged() > s.Offset {
-			s, err = Decode(again.Metadata, TopicID{}, again.Offset)
-			require.NoError(t, err)
-			j.requireVerdictsIn(t, s)
+		if s.Judged() > s.Offset { // The restored tracker has read nothing yet.
+			j.requireVerdictsIn(t, load(t, commitExactly(t, restored(s), log, 4096), log))
 		}
 	}
-	require.Positive(t, empty)
-	require.Positive(t, cut)
+	require.Positive(t, tooLarge)
+	require.Positive(t, linked)
 }
 
 func TestCompletedSetSnapshotIsUnchangedByCopiesReadLater(t *testing.T) {
@@ -126,17 +117,16 @@ func TestLogTruncationDropsVerdictsOnTruncatedCopies(t *testing.T) {
 	}
 }
 
-func TestCommitFormatV1ListsRejectedRecordCopiesAsDone(t *testing.T) {
+func TestCommitWithoutVerdictsListsRejectedCopiesAsDone(t *testing.T) {
 	j := newJudging(1)
 	j.read(300, 0.5)
-	j.SetFormat(DS1)
-	e := j.Encode(4096)
-	require.Equal(t, 1, Version(e.Metadata))
-	s, err := Decode(e.Metadata, TopicID{}, e.Offset)
-	require.NoError(t, err)
-	for at, v := range j.verdicts {
-		if at >= e.Offset && (v == CopyRejected || j.IsPending(at)) {
-			require.Equal(t, v == CopyRejected, says(s, at, timing{due: math.MaxInt32, lane: 5}, fact{}, 0), "offset %d", at)
+	j.copies.doubtUntil = maxOffset // An earlier owner may have judged copies that are still unread.
+	e := commitAlone(t, j.Tracker, 4096)
+	require.Equal(t, 2, Version(e.Metadata))
+	next := restored(decoded(t, e))
+	for at := e.Offset; at < j.Next(); at++ {
+		if v, isCopy := j.verdicts[at]; isCopy && (v == CopyRejected || j.IsPending(at)) {
+			require.Equal(t, v == CopyRejected, next.Read(at, math.MaxInt32, 5, false), "offset %d", at)
 		}
 	}
 }

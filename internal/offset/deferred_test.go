@@ -18,7 +18,7 @@ func TestCommitSaysWhereTheRulesChanged(t *testing.T) {
 	tr := New(Options{})
 	tr.Read(0, 2000, 7, false)
 	tr.Read(1, 2000, 7, false)
-	tr.Complete(1, 2000, 7) // Before it is due, which leaves the same mark as a change.
+	tr.Complete(1, 2000) // Before it is due, which leaves the same mark as a change.
 
 	tr = restart(tr, 0)
 	require.True(t, tr.RulesMayHaveChanged(0))
@@ -29,15 +29,14 @@ func TestCommitSaysWhereTheRulesChanged(t *testing.T) {
 	for _, at := range []int64{0, 2, 3} {
 		tr.Read(at, 2000, 7, false)
 	}
-	tr.Due(0, 2000, 7)
-	tr.Complete(0, 2000, 7)
+	tr.Due(0, 2000)
+	tr.Complete(0, 2000)
 
 	tr = restart(tr, otherRules)
 	require.True(t, tr.MayDefer(3, 0), "a copy of a record from before the change")
 	require.False(t, tr.MayDefer(3, 2), "a copy of a later record")
 	require.False(t, tr.MayDefer(2, 2))
 
-	tr.SetFormat(DS2)
 	tr.ObserveLog(0, 4)
 	for _, at := range []int64{2, 3} {
 		tr.Read(at, 2000, 7, false)
@@ -63,8 +62,8 @@ func TestMemoryKeepsDeferredRecordPending(t *testing.T) {
 	tr.Read(0, 2000, 7, false)
 	tr.MarkDeferred(0)
 	tr.Read(1, 1000, 7, false)
-	tr.Due(1, 1000, 7)
-	tr.Complete(1, 1000, 7)
+	tr.Due(1, 1000)
+	tr.Complete(1, 1000)
 
 	next := New(Options{Fingerprint: otherRules})
 	next.Restore(tr.Memory())

@@ -13,8 +13,8 @@ func TestRollbackToOldVersionDoesNotResendExpiredRecords(t *testing.T) {
 	for at := int64(2); at < 20_000; at++ {
 		if tr.Read(at, due, 7, false); at%3 == 0 {
 			tr.MarkExpired(at, due)
-			tr.Due(at, Refused, 8)
-			tr.Complete(at, Refused, 8)
+			tr.Due(at, Refused)
+			tr.Complete(at, Refused)
 		}
 	}
 	enc := commitExactly(t, tr, log, MinProgressLimit)

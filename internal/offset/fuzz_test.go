@@ -116,11 +116,15 @@ func requireRestorable(t *testing.T, s *Set) {
 			tr.Read(sp.from, seg.horizon.Due, 1, false)
 			tr.Read(sp.to-1, seg.horizon.Due+1, 2, true)
 		}
-		tr.Due(seg.from, seg.horizon.Due, 1)
-		tr.Complete(seg.from, seg.horizon.Due, 1)
+		tr.Due(seg.from, seg.horizon.Due)
+		tr.Complete(seg.from, seg.horizon.Due)
 	}
 	require.NoError(t, tr.verify())
-	require.LessOrEqual(t, len(tr.Encode(500).Metadata), 500)
+	if e, fits := tryCommit(t, tr, new(memoryLog), MinProgressLimit, nil, 0); fits {
+		require.LessOrEqual(t, len(e.Metadata), MinProgressLimit)
+		_, err := Decode(e.Metadata, s.TopicID, e.Offset)
+		require.NoError(t, err)
+	}
 	require.False(t, tr.Read(max(last, tr.Next()), math.MinInt64, 1, false))
 	require.False(t, tr.Restoring())
 	require.NoError(t, tr.verify())

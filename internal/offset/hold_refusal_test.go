@@ -12,21 +12,20 @@ func TestHeldInvalidRecordStaysPendingIfItsTransactionAborts(t *testing.T) {
 	for at := range int64(3) {
 		tr.MarkHeldRefusal(at)
 		tr.Read(at, 50, HeldLane, true)
-		tr.Due(at, 50, HeldLane)
+		tr.Due(at, 50)
 	}
-	doneAfter := func(assume func()) (done []bool) {
-		enc, fits := tr.EncodeWhole(4096, assume)
+	doneAfter := func(batch ...int64) (done []bool) {
+		enc, fits := tryCommit(t, tr, new(memoryLog), 4096, batch, 0)
 		require.True(t, fits)
-		s, err := Decode(enc.Metadata, TopicID{}, enc.Offset)
-		require.NoError(t, err)
-		next := New(Options{Start: enc.Offset})
-		next.Restore(s)
+		next, fallback := restored(decoded(t, enc)), restored(asOldRelease(t, enc))
 		for at := range int64(3) {
 			next.MarkHeldRefusal(at)
+			fallback.MarkHeldRefusal(at)
 			done = append(done, next.Read(at, 50, HeldLane, true))
+			require.Equal(t, done[at], fallback.Read(at, 50, HeldLane, true), "offset %d", at)
 		}
 		return done
 	}
-	require.Equal(t, []bool{false, true, false}, doneAfter(func() { tr.Assume(1, 50, HeldLane) }))
-	require.Equal(t, []bool{false, false, true}, doneAfter(func() { tr.Assume(2, 50, HeldLane) }), "after an abort")
+	require.Equal(t, []bool{false, true, false}, doneAfter(1))
+	require.Equal(t, []bool{false, false, true}, doneAfter(2), "after an abort")
 }

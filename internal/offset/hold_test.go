@@ -34,7 +34,7 @@ func TestHeldOffsetRangeRoundTripsThroughCommitMetadata(t *testing.T) {
 		tr := New(Options{TopicID: TopicID{1}, Start: 7})
 		tr.SetHold(h)
 		tr.Keep(8)
-		e := tr.Encode(200)
+		e := commitAlone(t, tr, 512)
 		s, err := Decode(e.Metadata, TopicID{1}, e.Offset)
 		require.NoError(t, err)
 		if h.over(tr.Low()) {
@@ -59,7 +59,7 @@ func TestOperatorHoldEndsWhenNoRecordIsHeld(t *testing.T) {
 	tr = New(Options{Start: 5})
 	tr.SetHold(&Hold{From: 5, Below: 7, Due: 1000})
 	require.False(t, tr.Read(5, 2000, LaneOf("a"), false))
-	tr.Complete(5, 2000, LaneOf("a"))
+	tr.Complete(5, 2000)
 	tr.Advance(9)
 	require.Nil(t, tr.Hold(), "nothing was overdue")
 
@@ -122,7 +122,7 @@ func newHeldWorld(t *testing.T, r *rand.Rand) *heldWorld {
 	w.since = []int64{-1, 500, Everything}[r.IntN(3)]
 	w.live(nil, w.start)
 	w.tracker.SetHold(w.first)
-	w.committed, w.committedKnown = w.tracker.Encode(4096), map[int64]bool{}
+	w.committed, w.committedKnown = commitAlone(w.t, w.tracker, 4096), map[int64]bool{}
 	return w
 }
 
@@ -146,8 +146,7 @@ func (w *heldWorld) step() {
 	case n < 80:
 		w.acknowledge()
 	case n < 92:
-		w.committed, w.committedKnown = w.tracker.Encode(4096), maps.Clone(w.known)
-		require.Zero(w.t, w.committed.Dropped)
+		w.committed, w.committedKnown = commitAlone(w.t, w.tracker, 4096), maps.Clone(w.known)
 	case n < 97:
 		w.known = maps.Clone(w.committedKnown)
 		known, err := Decode(w.committed.Metadata, TopicID{}, w.committed.Offset)
@@ -203,7 +202,7 @@ func (w *heldWorld) fire() {
 	for len(w.index) > 0 && w.index[0].due <= w.now {
 		f := w.index[0]
 		w.index = w.index[1:]
-		w.tracker.Due(f.offset, f.due, f.lane)
+		w.tracker.Due(f.offset, f.due)
 		w.flying = append(w.flying, f)
 		w.sent[f.offset] = true
 		fate := w.fate(f.offset)
@@ -226,7 +225,7 @@ func (w *heldWorld) acknowledge() {
 		f := w.flying[i]
 		w.flying = slices.Delete(w.flying, i, i+1)
 		w.completed[f.offset], w.known[f.offset] = true, true
-		w.tracker.Complete(f.offset, f.due, f.lane)
+		w.tracker.Complete(f.offset, f.due)
 	}
 }
 
@@ -250,7 +249,7 @@ func (w *heldWorld) finish() {
 		w.decide()
 	}
 	if w.r.IntN(2) == 0 {
-		w.committed = w.tracker.Encode(4096)
+		w.committed = commitAlone(w.t, w.tracker, 4096)
 		known, err := Decode(w.committed.Metadata, TopicID{}, w.committed.Offset)
 		require.NoError(w.t, err)
 		w.live(known, w.committed.Offset)

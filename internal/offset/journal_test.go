@@ -35,24 +35,43 @@ func (m *memoryLog) ReadProgress(_ context.Context, at Address) ([]byte, error) 
 	return m.values[at.Offset], nil
 }
 
-// commitExactly writes the progress records that the tracker's next commit needs, and returns that commit.
-func commitExactly(t testing.TB, tr *Tracker, log *memoryLog, limit int) Encoded {
+// tryCommit writes the progress records that the tracker's next commit needs. It returns that commit, and whether it fits.
+func tryCommit(t testing.TB, tr *Tracker, log *memoryLog, limit int, batch []int64, now int64) (Encoded, bool) {
 	t.Helper()
 	j := tr.Journal()
 	for range 1000 {
-		w := j.NextWrite(limit, 0, time.Hour)
+		w := j.NextWrite(limit, now, time.Hour)
 		if w == nil {
-			tr.UseExact()
-			if enc, ok := j.Encode(limit, nil, 0); ok {
-				return enc
+			if enc, ok := j.Encode(limit, batch, now); ok {
+				j.Committing()
+				return enc, true
 			}
-			w = j.WriteNow(limit, 0)
+			w = j.WriteNow(limit, now)
+		}
+		if w == nil {
+			break
 		}
 		require.NoError(t, w.Run(t.Context(), log, "a-delay", 0))
 		j.Finish(w)
 	}
-	t.Fatal("no commit fits")
-	return Encoded{}
+	return Encoded{}, false
+}
+
+// commitExactly is like tryCommit, for a commit that must fit.
+func commitExactly(t testing.TB, tr *Tracker, log *memoryLog, limit int) Encoded {
+	t.Helper()
+	enc, fits := tryCommit(t, tr, log, limit, nil, 0)
+	require.True(t, fits, "no commit fits")
+	return enc
+}
+
+// commitAlone returns a commit that needs no progress record.
+func commitAlone(t testing.TB, tr *Tracker, limit int) Encoded {
+	t.Helper()
+	log := new(memoryLog)
+	enc := commitExactly(t, tr, log, limit)
+	require.Empty(t, log.values)
+	return enc
 }
 
 func load(t testing.TB, enc Encoded, log *memoryLog) *Set {
@@ -64,7 +83,7 @@ func load(t testing.TB, enc Encoded, log *memoryLog) *Set {
 	return s
 }
 
-// asOldRelease decodes a commit like a reader that understands predictions but not exact offsets.
+// asOldRelease decodes a commit like a reader that has lost the progress topic.
 func asOldRelease(t testing.TB, enc Encoded) *Set {
 	t.Helper()
 	s, err := Decode(enc.Metadata, TopicID{}, enc.Offset)
@@ -81,8 +100,8 @@ func partlyDone(n int64, every int) *Tracker {
 			continue
 		}
 		tr.Read(at, 1000, 7, false)
-		tr.Due(at, 1000, 7)
-		tr.Complete(at, 1000, 7)
+		tr.Due(at, 1000)
+		tr.Complete(at, 1000)
 	}
 	return tr
 }
@@ -124,7 +143,7 @@ func (m *journalModel) read(n int) {
 		_, ended := m.completed[at]
 		if done := m.tr.Read(at, due, 7, false); done != ended {
 			m.t.Fatalf("offset %d: done is %t", at, done)
-		} else if !done && at%50 == 0 && !m.tr.Ordered() { // It is dead-lettered without waiting for its due time.
+		} else if !done && at%50 == 0 { // It is dead-lettered without waiting for its due time.
 			m.tr.MarkExpired(at, due)
 			m.open, m.expired[at] = append(m.open, at), true
 		} else if !done {
@@ -138,16 +157,16 @@ func (m *journalModel) complete(at int64) {
 	due := m.due[at]
 	if m.expired[at] {
 		due = Refused
-		m.tr.Due(at, due, 7)
+		m.tr.Due(at, due)
 	}
-	m.tr.Complete(at, due, 7)
+	m.tr.Complete(at, due)
 }
 
 func (m *journalModel) work() {
 	m.now += m.r.Int64N(30)
 	slices.SortFunc(m.indexed, func(a, b int64) int { return Key{m.due[a], a}.Compare(Key{m.due[b], b}) })
 	for ; len(m.indexed) > 0 && m.due[m.indexed[0]] <= m.now; m.indexed = m.indexed[1:] {
-		m.tr.Due(m.indexed[0], m.due[m.indexed[0]], 7)
+		m.tr.Due(m.indexed[0], m.due[m.indexed[0]])
 		m.open = append(m.open, m.indexed[0])
 	}
 	share := m.r.IntN(4)
@@ -229,7 +248,7 @@ func (m *journalModel) checkRollback() {
 			continue
 		}
 		if done := tr.Read(at, m.due[at], 7, false); done && !ended || sent && !done {
-			m.t.Fatalf("offset %d: done is %t for an old release", at, done)
+			m.t.Fatalf("offset %d: done is %t in the fallback", at, done)
 		}
 	}
 }
@@ -245,7 +264,7 @@ func TestJournalRestoresCompletedSetUnderRandomFaults(t *testing.T) {
 	for seed := range testseed.Range(t, 12) {
 		r := rand.New(rand.NewPCG(seed, 33))
 		m := &journalModel{t: t, r: r, limit: MinProgressLimit << r.IntN(4), tr: New(Options{}), due: map[int64]int64{}, completed: map[int64]bool{}, saved: map[int64]bool{}}
-		m.commit, m.expired = m.tr.Encode(m.limit), map[int64]bool{}
+		m.commit, m.expired = commitAlone(t, m.tr, m.limit), map[int64]bool{}
 		for range 300 {
 			m.read(r.IntN(200))
 			m.work()
@@ -255,12 +274,9 @@ func TestJournalRestoresCompletedSetUnderRandomFaults(t *testing.T) {
 			} else if r.IntN(2) == 0 {
 				m.finishWrite(j)
 			}
-			if j.Whole() {
-				m.tr.UseExact()
-			}
-			if m.tr.IsExact() && r.IntN(2) == 0 {
+			if r.IntN(2) == 0 {
 				m.tryCommit(j)
-			} else if m.tr.IsExact() && r.IntN(3) == 0 { // As for a commit that is too large, although the next one may fit.
+			} else if r.IntN(3) == 0 { // As for a commit that is too large, although the next one may fit.
 				m.makeSpace(j)
 			}
 			require.LessOrEqual(t, len(m.commit.Metadata), m.limit)
@@ -431,8 +447,8 @@ func TestRecordIsSentOnceIfLogTruncationRemovesItsCancel(t *testing.T) {
 	reopened.Restore(tr.Snapshot().Reopened(500, true))
 	commitExactly(t, reopened, log, 4096)
 	require.Equal(t, []bool{false, false}, readBoth(reopened))
-	reopened.Due(1, 800, 7)
-	reopened.Complete(1, 800, 7)
+	reopened.Due(1, 800)
+	reopened.Complete(1, 800)
 
 	next := New(Options{})
 	next.Restore(load(t, commitExactly(t, reopened, log, 4096), log))

@@ -18,7 +18,7 @@ func TestCompletedSetNeedsUnderTwoBitsPerOffset(t *testing.T) {
 	}
 	require.Less(t, heap()-before, uint64(2*n/8))
 	// Only every thousandth offset stays pending, so the tracker replaces its bitsets with short lists.
-	tr.prediction.lastDue = Key{1_000_000, n}
+	tr.order.lastDue = Key{1_000_000, n}
 	for o := range int64(n) {
 		if o%1000 != 0 {
 			tr.pending.remove(o)
@@ -33,7 +33,7 @@ func TestCompletedSetNeedsUnderTwoBitsPerOffset(t *testing.T) {
 	sparse.Read(0, 1_000_000, laneA, false)
 	for o := int64(1); o < 1_000_000; o++ {
 		sparse.Read(o<<20, 500, laneA, false)
-		finish(sparse, o<<20, 500, laneA)
+		finish(sparse, o<<20, 500)
 	}
 	require.Less(t, heap()-before, uint64(100_000))
 	require.Zero(t, sparse.Low())
@@ -73,20 +73,18 @@ func TestCommitStaysSmallWhenLanesAreStuck(t *testing.T) {
 		tr.Read(o, due(o), lane(o), false)
 	}
 	for i, o := range at[1:] {
-		tr.Due(o, due(o), lane(o))
+		tr.Due(o, due(o))
 		if l := lane(o); i < n/10 || l == 33 || l == 44 {
-			tr.Complete(o, due(o), lane(o))
+			tr.Complete(o, due(o))
 		}
 	}
-	parked := tr.Open()
-	require.Greater(t, parked, 200_000)
-	require.Less(t, tr.Exceptions(), 10)
-	first := tr
+	require.Greater(t, tr.exact.open.len(), 200_000)
+	first, log := tr, new(memoryLog)
 	for _, stop := range []int64{n / 20, n / 2, 100, n, n} {
-		e := tr.Encode(4096)
-		require.Zero(t, e.Dropped)
+		e := commitExactly(t, tr, log, 4096)
 		require.Less(t, len(e.Metadata), 300)
-		next := restarted(t, e, 5)
+		next := newTracker(e.Offset)
+		next.Restore(load(t, e, log))
 		for o := e.Offset; o < stop; o++ {
 			if next.Read(o, due(o), lane(o), false) == first.pending.has(o) {
 				require.Failf(t, "wrong", "offset %d", o)
@@ -95,13 +93,11 @@ func TestCommitStaysSmallWhenLanesAreStuck(t *testing.T) {
 		require.NoError(t, next.verify())
 		tr = next
 	}
-	require.InDelta(t, parked, tr.Open(), 10, "but for those due after the last completion")
-	require.Less(t, tr.Exceptions(), 10)
+	require.Equal(t, first.exact.open.len(), tr.exact.open.len())
 }
 
-// One partition of a target hangs, so one record in twelve of its lane is never acknowledged. Each such record is an
-// exception that the commit would have to list.
-func TestOversizedCommitRepeatsSomeRecordsButLosesNone(t *testing.T) {
+// One partition of a target hangs, so one record in twelve of its lane is never acknowledged. The fallback cannot list them all.
+func TestHangingTargetPartitionRepeatsAndLosesNoRecord(t *testing.T) {
 	skipRaced(t)
 	const n = 1_000_000
 	due, at := scatter(n)
@@ -109,30 +105,24 @@ func TestOversizedCommitRepeatsSomeRecordsButLosesNone(t *testing.T) {
 	for o := range int64(n) {
 		tr.Read(o, due(o), laneA, false)
 	}
-	late := 0
 	for i, o := range at[:n/2] {
-		tr.Due(o, due(o), laneA)
+		tr.Due(o, due(o))
 		if hangs := i > n/2-60_000 && i%12 == 0 || o == 0; hangs {
-			late++
 			continue
 		}
-		tr.Complete(o, due(o), laneA)
+		tr.Complete(o, due(o))
 	}
 	require.NoError(t, tr.verify())
-	e := tr.Encode(4096)
-	t.Logf("%d exceptions, %d characters, %d of %d completions dropped", late, len(e.Metadata), e.Dropped, tr.Above())
+	log := new(memoryLog)
+	e := commitExactly(t, tr, log, 4096)
 	require.LessOrEqual(t, len(e.Metadata), 4096)
-	require.Greater(t, len(e.Metadata), 3000)
-	require.Less(t, e.Dropped, int64(60_000))
-	next := restarted(t, e, 5)
-	var again int64
+	hold := asOldRelease(t, e).Hold
+	next := newTracker(e.Offset)
+	next.Restore(load(t, e, log))
 	for o := e.Offset; o < n; o++ {
 		done := next.Read(o, due(o), laneA, false)
-		require.False(t, done && tr.pending.has(o), "LOST: offset %d", o)
-		if !done && !tr.pending.has(o) {
-			again++
+		if done == tr.pending.has(o) || done && hold.Fate(o, due(o)) != Kept {
+			require.Failf(t, "wrong", "offset %d", o)
 		}
 	}
-	require.LessOrEqual(t, again, e.Dropped)
-	require.Positive(t, again)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,95 +19,81 @@ var worldFlag = flag.Int("offset.worlds", 60, "how many worlds the model test tr
 // that remembers everything.
 func TestCompletedSetMatchesModelInRandomHistories(t *testing.T) {
 	seed := testseed.Get(t)
-	var total worldStats
+	total := new(worldStats)
 	worlds := *worldFlag
 	if raced || testing.Short() {
 		worlds /= 4
 	}
 	for i := range worlds {
-		w := newWorld(rand.New(rand.NewPCG(seed, uint64(i))))
+		w := newWorld(t, rand.New(rand.NewPCG(seed, uint64(i))), total)
 		for step := range w.steps {
 			if err := w.step(); err != nil {
 				require.NoError(t, err, "seed %d, world %d, step %d", seed, i, step)
 			}
 		}
-		total.add(w.stats)
 	}
 	t.Logf("%+v", total)
 	require.Positive(t, total.Restarts)
 	require.Positive(t, total.InRestore)
 	require.Positive(t, total.RuleChanges)
-	require.Positive(t, total.Forgotten)
+	require.Positive(t, total.Transactions)
 	require.Positive(t, total.Skipped)
 	require.Positive(t, total.Early)
 	require.Positive(t, total.SeveralSegments)
-	require.Positive(t, total.Moved)
-	require.Positive(t, total.Within)
+	require.Positive(t, total.ByDueTime)
+	require.Positive(t, total.Converting)
+	require.Positive(t, total.Linked)
+	require.Positive(t, total.FallbackHolds)
 }
 
 // worldStats counts events, to check that a run covered every case.
 type worldStats struct {
 	Reads, Completions, Encodes, Restarts, InRestore, RuleChanges int
-	Forgotten, Skipped, Early, SeveralSegments, Also              int
-	Moved, Within                                                 int
-}
-
-func (s *worldStats) add(o worldStats) {
-	s.Reads += o.Reads
-	s.Completions += o.Completions
-	s.Encodes += o.Encodes
-	s.Restarts += o.Restarts
-	s.InRestore += o.InRestore
-	s.RuleChanges += o.RuleChanges
-	s.Forgotten += o.Forgotten
-	s.Skipped += o.Skipped
-	s.Early += o.Early
-	s.SeveralSegments += o.SeveralSegments
-	s.Also += o.Also
-	s.Moved += o.Moved
-	s.Within += o.Within
+	Transactions, Skipped, Early, SeveralSegments, Also           int
+	ByDueTime, Converting, Linked, FallbackHolds                  int
 }
 
 type world struct {
+	test  *testing.T
 	r     *rand.Rand
 	steps int
-	stats worldStats
+	stats *worldStats
 
-	log         []fact
-	start       int64 // offset of log[0]
-	completed   map[int64]bool
-	committed   commit
-	rules       uint64
-	partitioner uint32
-	now         int64
+	log       []fact
+	start     int64 // offset of log[0]
+	completed map[int64]bool
+	committed commit
+	rules     uint64
+	progress  memoryLog
+	now       int64
 
 	// The state of the current owner.
-	t      *Tracker
-	index  []flight // sorted by key
-	sent   []flight
-	done   map[int64]bool // found done or completed by the current owner
-	before map[int64]bool // the offsets that earlier owners are known to have completed
+	t          *Tracker
+	index      []flight // sorted by key
+	sent       []flight
+	done       map[int64]bool // found done or completed by the current owner
+	before     map[int64]bool // the offsets that the restored commit says are done
+	remembered map[int64]bool // the offsets that the restored memory says are done
 
 	// The random settings of this run.
 	limits           []int
 	parked           map[int]bool
-	apart            map[uint64]Part // the failing partition of each lane
 	burst            bool
-	divides          bool // single partitions may fail; no record is then completed early
+	inOrder          bool // no record is completed before it is due
 	maxDelay         int64
 	ackOdds, refused float64
 }
 
-func newWorld(r *rand.Rand) *world {
+func newWorld(t *testing.T, r *rand.Rand, stats *worldStats) *world {
 	w := &world{
-		r: r, steps: 150 + r.IntN(250),
+		test: t, r: r, stats: stats, steps: 150 + r.IntN(250),
 		start: []int64{0, 5, 4090, 1 << 40}[r.IntN(4)],
 		now:   1_700_000_000_000, completed: map[int64]bool{},
-		parked: map[int]bool{}, apart: map[uint64]Part{},
-		burst: r.IntN(4) == 0, divides: r.IntN(2) == 0,
+		parked: map[int]bool{},
+		burst:  r.IntN(4) == 0, inOrder: r.IntN(2) == 0,
 		maxDelay: []int64{1, 100, 5000, 100_000}[r.IntN(4)],
 		ackOdds:  []float64{0.02, 0.2, 0.5, 0.95}[r.IntN(4)],
-		limits:   [][]int{{4096}, {4096, 200}, {0, 64, 72, 90, 120, 200, 400}, {100, 150}}[r.IntN(4)],
+		limits:   [][]int{{4096}, {4096, 600}, {0, 64, 90, 120, 200, 400, 1000}, {MinProgressLimit}}[r.IntN(4)],
 	}
 	if r.IntN(2) == 0 {
 		w.refused = 0.05
@@ -146,16 +133,18 @@ func (w *world) step() error {
 		err = w.read(w.r.IntN(2000))
 	case n < 60:
 		w.fire()
-	case n < 80:
+	case n < 75:
 		w.acknowledge()
-	case n < 82 && w.divides:
-		w.divide()
-	case n < 82:
+	case n < 80:
+		err = w.transact()
+	case n < 82 && !w.inOrder:
 		w.forward()
 	case n < 85:
 		w.mistakes()
-	case n < 97:
+	case n < 96:
 		err = w.encode()
+	case n < 97:
+		err = w.commitByDueTime()
 	default:
 		w.die()
 	}
@@ -170,28 +159,93 @@ func (w *world) step() error {
 
 // encode checks an encoded commit against the model, and sometimes commits it.
 func (w *world) encode() error {
-	w.stats.Encodes++
-	limit := w.limits[w.r.IntN(len(w.limits))]
-	e := w.t.Encode(limit)
-	if len(e.Metadata) > limit {
-		return fmt.Errorf("%d characters for a limit of %d", len(e.Metadata), limit)
-	}
-	if e.Offset != w.t.Low() {
-		return fmt.Errorf("encoded offset %d, low is %d", e.Offset, w.t.Low())
-	}
-	c := commit{Encoded: e, rules: w.rules, known: w.known()}
-	if err := w.judge(w.decode(c), c, e.Dropped); err != nil {
-		return err
-	}
-	if err := w.judge(w.t.Snapshot(), c, 0); err != nil {
+	if err := w.judge(w.t.Snapshot(), w.known()); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	if e.Dropped == 0 && limit >= 4096 && len(e.Metadata) == 0 {
-		return fmt.Errorf("not even a header")
-	}
-	if w.r.IntN(3) > 0 {
+	c, fits, err := w.commit(nil)
+	if fits && w.r.IntN(3) > 0 {
 		w.committed = c
 	}
+	return err
+}
+
+// commit returns a commit in which the records of batch are complete, and checks it and its fallback.
+func (w *world) commit(batch []flight) (_ commit, fits bool, _ error) {
+	w.stats.Encodes++
+	c := commit{known: w.known()}
+	var offsets []int64
+	for _, f := range batch {
+		offsets, c.known[f.offset] = append(offsets, f.offset), true
+	}
+	limit := w.limits[w.r.IntN(len(w.limits))]
+	c.Encoded, fits = tryCommit(w.test, w.t, &w.progress, limit, offsets, w.now)
+	switch {
+	case !fits && limit >= MinProgressLimit && len(batch) == 0 && !w.t.restored.active():
+		return c, false, fmt.Errorf("no commit fits in %d characters", limit)
+	case !fits:
+		return c, false, nil
+	case len(c.Metadata) > limit:
+		return c, false, fmt.Errorf("%d characters for a limit of %d", len(c.Metadata), limit)
+	case c.Offset != w.t.Low():
+		return c, false, fmt.Errorf("encoded offset %d, low is %d", c.Offset, w.t.Low())
+	}
+	s := decoded(w.test, c.Encoded)
+	if s.NeedsLoad() {
+		w.stats.Linked++
+	}
+	if err := w.judge(w.decode(c), c.known); err != nil {
+		return c, false, err
+	}
+	fallback := s.WithoutProgress(w.rules, w.now)
+	if fallback.Hold != nil {
+		w.stats.FallbackHolds++
+	}
+	if err := w.judge(fallback, c.known); err != nil {
+		return c, false, fmt.Errorf("fallback: %w", err)
+	}
+	return c, true, nil
+}
+
+// transact encodes a commit as if some records in flight were complete. It then aborts, commits, or commits and crashes before it
+// gets the answer.
+func (w *world) transact() error {
+	batch, rest := w.split()
+	c, fits, err := w.commit(batch)
+	if !fits || w.r.IntN(4) == 0 {
+		return err
+	}
+	w.stats.Transactions++
+	w.committed = c
+	for _, f := range batch {
+		w.completed[f.offset] = true
+	}
+	if w.r.IntN(10) == 0 {
+		w.die()
+		return nil
+	}
+	for _, f := range batch {
+		w.complete(f)
+	}
+	w.sent = rest
+	return nil
+}
+
+// commitByDueTime ends the owner like a member that has no progress topic.
+func (w *world) commitByDueTime() error {
+	if w.t.Restoring() {
+		return nil
+	}
+	s := w.describeByDueTime()
+	metadata, cut := s.encode(4096)
+	if cut < s.described() {
+		return nil
+	}
+	w.stats.ByDueTime++
+	w.committed = commit{Encoded: Encoded{Offset: s.Offset, Metadata: metadata}, known: w.known()}
+	if err := w.judge(w.decode(w.committed), w.committed.known); err != nil {
+		return fmt.Errorf("by due time: %w", err)
+	}
+	w.die()
 	return nil
 }
 
@@ -210,57 +264,53 @@ func (w *world) known() map[int64]bool {
 }
 
 func (w *world) decode(c commit) *Set {
-	s, err := Decode(c.Metadata, w.id(), c.Offset)
-	if err != nil && c.Metadata != "" {
-		panic(fmt.Sprintf("decode what was encoded: %v", err))
+	if c.Metadata == "" {
+		return nil
 	}
-	return s
+	return load(w.test, c.Encoded, &w.progress)
 }
 
 func (w *world) id() TopicID { return TopicID{1, 2, 3} }
 
-// judge checks that a set counts no pending record as done, and omits no more completions than the encoder reported.
-func (w *world) judge(s *Set, c commit, dropped int64) error {
-	if s == nil {
-		return nil
-	}
+// judge checks that a set counts no pending record as done, and every known one as done or held.
+func (w *world) judge(s *Set, known map[int64]bool) error {
 	if len(s.segments) > 1 {
 		w.stats.SeveralSegments++
 	}
-	var forgotten int64
-	for i := range w.log {
-		o := w.start + int64(i)
-		if o < c.Offset || !w.log[i].exists {
+	for o := s.Offset; o < w.start+int64(len(w.log)); o++ {
+		f := w.fact(o)
+		v := f.under(w.rules)
+		if !f.exists || s.Hold.Fate(o, v.due) == Kept {
 			continue
 		}
-		v := w.log[i].under(w.rules)
-		isDone := says(s, o, v, w.log[i], w.rules)
-		if isDone && !w.completed[o] {
+		switch isDone := says(s, o, v, f, w.rules); {
+		case isDone && !known[o] && !w.completed[o]:
 			return fmt.Errorf("LOST: offset %d is written as done", o)
+		case !isDone && known[o]:
+			return fmt.Errorf("offset %d is complete, and not in the set", o)
 		}
-		if !isDone && c.known[o] {
-			forgotten++
-		}
-	}
-	w.stats.Forgotten += int(forgotten)
-	if forgotten > dropped {
-		return fmt.Errorf("%d completed records are not in the set, %d counted as dropped", forgotten, dropped)
 	}
 	return nil
 }
 
 // says reports whether a set counts a record as done for an owner with these rules.
 func says(s *Set, offset int64, v timing, f fact, rules uint64) bool {
-	if s == nil {
+	switch {
+	case s == nil:
 		return false
+	case s.exact != nil && offset < s.exact.end && s.exact.pending == nil:
+		return contains(s.exact.tail, offset)
+	case s.exact != nil && offset < s.exact.end:
+		return !s.exact.pending.has(offset)
 	}
-	for _, seg := range s.segments {
-		seg.stale = seg.stale || s.Fingerprint != rules
-		if seg.isDone(Key{v.due, offset}, v.lane, f.placement(0), v.fromRules && seg.rulesDiffer(v.due == Refused)) {
+	for i := range s.segments {
+		seg := &s.segments[i]
+		otherRules := seg.rulesDiffer(v.due == Refused) || s.Fingerprint != rules
+		if seg.says(offset, v, f, v.fromRules && otherRules) {
 			return true
 		}
 	}
-	return false
+	return contains(s.skips, offset)
 }
 
 // die crashes the current owner. The next owner starts from the last commit.
@@ -268,6 +318,9 @@ func (w *world) die() {
 	w.stats.Restarts++
 	if w.t.Restoring() {
 		w.stats.InRestore++
+	}
+	if w.t.Converting() {
+		w.stats.Converting++
 	}
 	var memory *Set
 	if w.r.IntN(3) == 0 {
@@ -282,30 +335,23 @@ func (w *world) restart(memory *Set) {
 		w.rules++
 		w.stats.RuleChanges++
 	}
-	if w.r.IntN(3) == 0 {
-		w.partitioner = w.r.Uint32N(3)
-	}
 	set := w.decode(w.committed)
 	known := w.committed.known
 	if memory != nil {
 		known = w.known()
 		maps.Copy(known, w.committed.known)
 	}
-	before := map[int64]bool{}
+	before, remembered := map[int64]bool{}, map[int64]bool{}
 	for o := range known {
 		v, f := w.fact(o).under(w.rules), w.fact(o)
-		if says(set, o, v, f, w.rules) || says(memory, o, v, f, w.rules) || o < w.committed.Offset {
+		if says(set, o, v, f, w.rules) || o < w.committed.Offset {
 			before[o] = true
 		}
+		remembered[o] = says(memory, o, v, f, w.rules)
 	}
 	w.t = New(Options{TopicID: w.id(), Start: w.committed.Offset, Fingerprint: w.rules, Nonce: 7})
-	w.t.prediction.history.every = 3
-	// Metadata format ds1 keeps partition horizons only for partitioner 0. A separate test covers dropping the others.
-	if w.partitioner != 0 && w.r.IntN(4) > 0 || set != nil && set.needsDS2() || memory != nil && memory.needsDS2() {
-		w.t.SetFormat(DS2)
-	}
 	w.t.Restore(set, memory)
-	w.before, w.done = before, map[int64]bool{}
+	w.before, w.remembered, w.done = before, remembered, map[int64]bool{}
 	w.index, w.sent = nil, nil
 }
 
@@ -323,11 +369,48 @@ func (w *world) verifyCounts() error {
 			return fmt.Errorf("LOST: low %d has passed the unacknowledged %d", w.t.Low(), f.offset)
 		}
 	}
-	if w.t.Exceptions() > w.t.Open()+w.t.prediction.early.len() {
-		return fmt.Errorf("%d exceptions of %d open records", w.t.Exceptions(), w.t.Open())
-	}
 	if got, want := w.t.Above(), w.t.Next()-w.t.Low()-int64(w.t.Pending()); got != want {
 		return fmt.Errorf("%d above, should be %d", got, want)
 	}
 	return nil
+}
+
+// FuzzTransactions reads records with due times from the input, and sends them in batches of any order.
+//
+//  1. A commit that fits lists a record as done exactly if it was in this batch or an earlier one.
+//  2. A batch that does not fit leaves the tracker consistent.
+func FuzzTransactions(f *testing.F) {
+	f.Add([]byte{}, 4096)
+	f.Add([]byte("\x09\x03\x07\x01\x08\x02\x06\x04\x05\x00\x21\x13\x42\x35\x11\x70"), 4096)
+	f.Add(slices.Repeat([]byte("\x7f\x00\x33\x15\x62\x41\x0c"), 40), 160)
+	f.Fuzz(func(t *testing.T, data []byte, limit int) {
+		data, limit = data[:min(len(data), 1000)], limit%maxMetadata
+		tr, log := New(Options{}), new(memoryLog)
+		due := func(at int64) int64 { return int64(data[at] >> 2) }
+		for at := range int64(len(data)) {
+			tr.Read(at, due(at), laneA, false)
+			tr.Due(at, due(at))
+		}
+		for round := range 4 {
+			var batch []int64
+			for at := range data {
+				if int(data[(at*7+1)%len(data)])%4 == round {
+					batch = append(batch, int64(at))
+				}
+			}
+			e, fits := tryCommit(t, tr, log, limit, batch, 0)
+			require.NoError(t, tr.verify())
+			if !fits {
+				continue
+			}
+			require.LessOrEqual(t, len(e.Metadata), limit)
+			for _, at := range batch {
+				tr.Complete(at, due(at))
+			}
+			next := restored(load(t, e, log))
+			for at := range int64(len(data)) {
+				require.Equal(t, !tr.IsPending(at), next.Read(at, due(at), laneA, false), "offset %d", at)
+			}
+		}
+	})
 }

@@ -12,9 +12,9 @@ func TestCommitStoresWhereRefusalsBegin(t *testing.T) {
 		for _, from := range []int64{0, 1, 900, 4000} {
 			tracker := New(Options{Start: watermark, Fingerprint: 7})
 			tracker.ScopeNames(true, logEnd)
-			without := tracker.Encode(4096).Metadata
+			without := commitAlone(t, tracker, 4096).Metadata
 			tracker.BeginStrict(from)
-			with := tracker.Encode(4096).Metadata
+			with := commitAlone(t, tracker, 4096).Metadata
 			for metadata, want := range map[string]int64{without: logEnd, with: from, Variant(with, 2): from} {
 				set, err := Decode(metadata, TopicID{}, watermark)
 				require.NoError(t, err)
@@ -39,8 +39,8 @@ func TestUncommittedProgressKeepsItsAcceptedDelays(t *testing.T) {
 	require.EqualValues(t, 9, tracker.Readings().StrictFrom())
 }
 
-func TestPredictedCommitListsCompletedAmbiguousRecordsUpToALimit(t *testing.T) {
-	const due, awaitsDLQ, records = 1000, 3, 10_000
+func TestRefusedAmbiguousRecordStaysCompleteForReaderThatAcceptsIt(t *testing.T) {
+	const due, awaitsDLQ, records = 1000, 3, 200
 	tracker := New(Options{})
 	for at := range int64(records) {
 		if at%2 == 0 {
@@ -50,17 +50,17 @@ func TestPredictedCommitListsCompletedAmbiguousRecordsUpToALimit(t *testing.T) {
 		tracker.MarkAmbiguous(at)
 		tracker.Read(at, Refused, 0, true)
 		if at != awaitsDLQ {
-			tracker.Complete(at, Refused, 0)
+			tracker.Complete(at, Refused)
 		}
 	}
-	commit := tracker.Encode(512)
-	require.Zero(t, commit.Dropped)
+	exact := commitAlone(t, tracker, 4096)
+	require.Equal(t, Kept, asOldRelease(t, exact).Hold.Fate(1, due))
 
-	set, err := Decode(commit.Metadata, TopicID{}, commit.Offset)
-	require.NoError(t, err)
-	accepting := New(Options{})
-	accepting.Restore(set)
-	for at := range int64(2 * maxAmbiguousRuns) {
-		require.Equal(t, at%2 == 1 && at != awaitsDLQ, accepting.Read(at, due, 1, true), "offset %d", at)
+	const listedByDueTime = 128 // Such a commit lists only 64 ranges.
+	for e, listed := range map[Encoded]int64{exact: records, stored(t, "ambiguous"): listedByDueTime} {
+		accepting := restored(decoded(t, e))
+		for at := range listed {
+			require.Equal(t, at%2 == 1 && at != awaitsDLQ, accepting.Read(at, due, 1, true), "offset %d", at)
+		}
 	}
 }

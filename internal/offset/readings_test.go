@@ -3,7 +3,6 @@ package offset
 import (
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,7 +36,7 @@ func TestChangeOfDelayNameScopeAppliesOnlyToLaterOffsets(t *testing.T) {
 				tr.Read(int64(at), 1000, 7, false)
 			}
 			wanted := r.IntN(2) == 0
-			tr = takeOver(t, tr.Encode(4096), wanted)
+			tr = takeOver(t, commitAlone(t, tr, 4096), wanted)
 			got, _ := tr.Readings().Scope()
 			require.True(t, got == wanted || got && len(tr.Readings().changes) >= maxScopeChanges, "only too many changes keep the key scope")
 			require.LessOrEqual(t, len(tr.Readings().changes), maxScopeChanges+1)
@@ -70,13 +69,13 @@ func TestUpgradeKeepsOldHeaderParsingForExistingOffsets(t *testing.T) {
 	old := New(Options{})
 	old.Read(0, 1000, 7, false)
 	old.Read(1, Refused, 0, false)
-	old.Complete(1, Refused, 0)
+	old.Complete(1, Refused)
 
-	tr := takeOver(t, old.Encode(4096), true)
+	tr := takeOver(t, commitByDueTime(t, old), true)
 	require.False(t, tr.Readings().Known())
-	tr = takeOver(t, tr.Encode(4096), true)
+	tr = takeOver(t, commitAlone(t, tr, 4096), true)
 	tr.ScopeNames(true, 9)
-	tr = takeOver(t, tr.Encode(4096), true)
+	tr = takeOver(t, commitAlone(t, tr, 4096), true)
 
 	perKey, from := tr.Readings().Scope()
 	require.True(t, perKey)
@@ -85,21 +84,17 @@ func TestUpgradeKeepsOldHeaderParsingForExistingOffsets(t *testing.T) {
 }
 
 // nullTimers returns a tracker with n records that have null headers. Every third is pending, cancelled or delivered.
-func nullTimers(n int64, exact bool) *Tracker {
+func nullTimers(n int64) *Tracker {
 	tr := New(Options{})
 	tr.ScopeNames(false, -1)
-	if exact {
-		tr.Journal().NextWrite(4096, 0, time.Hour)
-		tr.UseExact()
-	}
 	for at := range n {
 		tr.MarkNull(at, 500)
 		switch tr.Read(at, []int64{9000, 9000, 100}[at%3], 7, false); at % 3 {
 		case 1:
 			tr.Cancel(at)
 		case 2:
-			tr.Due(at, 100, 7)
-			tr.Complete(at, 100, 7)
+			tr.Due(at, 100)
+			tr.Complete(at, 100)
 		}
 	}
 	return tr
@@ -124,11 +119,8 @@ func requireNullTimers(t *testing.T, metadata string, n int64) *Set {
 }
 
 func TestCommitKeepsRecordsWithNullHeadersPending(t *testing.T) {
-	require.Nil(t, requireNullTimers(t, nullTimers(6147, false).Encode(4096).Metadata, 6147).Hold)
-
-	e, fits := nullTimers(30, true).Journal().Encode(4096, nil, 1000)
-	require.True(t, fits)
-	require.Nil(t, requireNullTimers(t, e.Metadata, 30).Hold)
+	require.Nil(t, requireNullTimers(t, stored(t, "null-timers").Metadata, 6147).Hold)
+	require.Nil(t, requireNullTimers(t, commitAlone(t, nullTimers(30), 4096).Metadata, 30).Hold)
 }
 
 // The commits are of nullTimers, in the form that release 1.0.0 stores.

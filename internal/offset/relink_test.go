@@ -100,9 +100,9 @@ func TestRelinkKeepsToTheLimit(t *testing.T) {
 	tr, log := partlyDone(20_000, 2), new(memoryLog)
 	for at := int64(20_000); at < 24_000; at++ { // Overdue pending records, which the commit's fallback must list.
 		tr.Read(at, 1000, 7, false)
-		tr.Due(at, 1000, 7)
+		tr.Due(at, 1000)
 		if at%7%3 == 0 {
-			tr.Complete(at, 1000, 7)
+			tr.Complete(at, 1000)
 		}
 	}
 	committed := commitExactly(t, tr, log, 4096)

@@ -8,17 +8,13 @@ import (
 
 func newUnasked() *Tracker {
 	t := New(Options{})
-	t.SetFormat(DS2)
 	t.ObserveLog(0, 0)
 	return t
 }
 
 func commitOf(t *testing.T, tr *Tracker, limit int) *Set {
 	t.Helper()
-	e := tr.Encode(limit)
-	s, err := Decode(e.Metadata, TopicID{}, e.Offset)
-	require.NoError(t, err)
-	return s
+	return decoded(t, commitExactly(t, tr, new(memoryLog), limit))
 }
 
 func TestCommitsAcknowledgeRequestForCopyVerdictsWhileItIsInLog(t *testing.T) {
@@ -40,11 +36,8 @@ func TestCommitsAcknowledgeRequestForCopyVerdictsWhileItIsInLog(t *testing.T) {
 	next := restored(s)
 	next.DropReceipts()
 	require.True(t, commitOf(t, next, 4096).Answers(0))
-	next.SetFormat(DS1)
-	require.False(t, commitOf(t, next, 4096).Answers(0))
-	next.SetFormat(DS2)
 	next.ObserveLog(1, 20)
-	require.Equal(t, 1, Version(next.Encode(4096).Metadata))
+	require.Equal(t, 1, Version(commitAlone(t, next, 4096).Metadata))
 }
 
 func TestOverflowingCommitOmitsOldestCopyVerdictsButAltersNone(t *testing.T) {
@@ -82,5 +75,5 @@ func TestCopyingMustWaitBeforeRejectedCopiesFillCommitMetadata(t *testing.T) {
 	for at := int64(2); commitOf(t, tr, 1024).HasRoomForCopies(1024); at += 1000 {
 		tr.rejectCopy(at)
 	}
-	require.InDelta(t, 512, len(tr.Encode(1024).Metadata), 200)
+	require.InDelta(t, 512, len(commitExactly(t, tr, new(memoryLog), 1024).Metadata), 200)
 }

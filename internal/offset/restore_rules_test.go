@@ -1,12 +1,14 @@
 package offset
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
 // spreadLog has a record that is due last, and then alternates between early records and later ones, each in its own lane.
+// In the stored commit "early-sent", only the early ones are complete.
 type spreadLog struct{ fromRules bool }
 
 const spreadRecords = 4000
@@ -36,22 +38,12 @@ func (l spreadLog) read(tr *Tracker, end int64) (done []int64) {
 func (l spreadLog) dueAt(tr *Tracker, due int64, complete bool) {
 	for at := range int64(spreadRecords) {
 		if l.due(at) == due {
-			tr.Due(at, due, l.lane(at))
+			tr.Due(at, due)
 		}
 		if l.due(at) == due && complete {
-			tr.Complete(at, due, l.lane(at))
+			tr.Complete(at, due)
 		}
 	}
-}
-
-func (l spreadLog) earlySent(t *testing.T) Encoded {
-	t.Helper()
-	tr := New(Options{Fingerprint: 1})
-	l.read(tr, spreadRecords)
-	l.dueAt(tr, 100, true)
-	e, fits := tr.EncodeWhole(256, func() {})
-	require.True(t, fits)
-	return e
 }
 
 func restoredUnder(t *testing.T, fingerprint uint64, e Encoded) *Tracker {
@@ -63,17 +55,17 @@ func restoredUnder(t *testing.T, fingerprint uint64, e Encoded) *Tracker {
 	return tr
 }
 
-func TestChangedSettingsThatAffectNoRecordDoNotFillTheCommit(t *testing.T) {
+func TestChangedSettingsThatAffectNoRecordRepeatNone(t *testing.T) {
 	const otherDues, otherRefusals = 2, 1<<32 | 1
 	for fingerprint, log := range map[uint64]spreadLog{1: {}, otherDues: {}, otherRefusals: {fromRules: true}} {
-		tr := restoredUnder(t, fingerprint, log.earlySent(t))
+		tr := restoredUnder(t, fingerprint, stored(t, "early-sent"))
 		early := log.read(tr, spreadRecords)
 		log.dueAt(tr, 200, false)
 		log.dueAt(tr, 300, true)
-		e, fits := tr.EncodeWhole(256, func() {})
-		require.True(t, fits, "fingerprint %x", fingerprint)
+		require.Len(t, early, spreadRecords/2-1, "fingerprint %x", fingerprint)
+		require.False(t, tr.Unsure())
 
-		next := restoredUnder(t, fingerprint, e)
+		next := restoredUnder(t, fingerprint, commitAlone(t, tr, 1<<16))
 		require.Equal(t, early, log.read(next, spreadRecords))
 		require.False(t, next.Unsure())
 	}
@@ -81,12 +73,10 @@ func TestChangedSettingsThatAffectNoRecordDoNotFillTheCommit(t *testing.T) {
 
 func TestChangedSettingsStayInDoubtUntilTheirRangeIsRead(t *testing.T) {
 	log := spreadLog{}
-	tr := restoredUnder(t, 2, log.earlySent(t))
+	tr := restoredUnder(t, 2, stored(t, "early-sent"))
 	log.read(tr, 10)
-	e, fits := tr.EncodeWhole(100, func() {})
-	require.True(t, fits)
 
-	next := restoredUnder(t, 2, e)
+	next := restoredUnder(t, 2, commitAlone(t, tr, 4096))
 	log.read(next, 10)
 	spreadLog{fromRules: true}.read(next, spreadRecords)
 	require.True(t, next.Unsure())
@@ -94,7 +84,30 @@ func TestChangedSettingsStayInDoubtUntilTheirRangeIsRead(t *testing.T) {
 
 func TestCutoffOfOtherSettingsIsNotRepeatedForAffectedRecords(t *testing.T) {
 	log := spreadLog{fromRules: true}
-	tr := restoredUnder(t, 2, log.earlySent(t))
+	tr := restoredUnder(t, 2, stored(t, "early-sent"))
 	require.Empty(t, log.read(tr, spreadRecords))
-	require.Nil(t, tr.predictionEncoder.besideRestored())
+	require.Empty(t, log.read(restoredUnder(t, 2, commitAlone(t, tr, 4096)), spreadRecords))
+}
+
+// The last commit of a clean stop may list every completed offset beside its cutoff.
+func TestListInCommitByDueTimeStaysValidUnderNewRules(t *testing.T) {
+	for _, listed := range []bool{false, true} {
+		for _, fingerprint := range []uint64{1, 2} {
+			after, wrong := restoredUnder(t, fingerprint, stored(t, fmt.Sprint("listed-at-stop:", listed))), 0
+			for at := range int64(6000) {
+				done, due := at > 0 && (at > 1000 || at*at%7 < 3), int64(20)
+				if done == (fingerprint == 1) {
+					due = 10
+				}
+				found := after.Read(at, due, 7, true)
+				require.False(t, found && !done, "LOST: offset %d", at)
+				if found != done {
+					wrong++
+				}
+			}
+			knows := listed || fingerprint == 1
+			require.Equal(t, !knows, after.Unsure())
+			require.Equal(t, !knows, wrong > 0)
+		}
+	}
 }

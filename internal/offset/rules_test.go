@@ -12,11 +12,11 @@ func TestUpgradeKeepsCompletedSetIfDueTimesNowParseDifferently(t *testing.T) {
 	old.Read(0, 9000, lane, false) // delay.Parser.Released misreads this record, which is due at 10
 	old.Read(1, Refused, lane, false)
 	old.Read(2, 100, lane, false)
-	old.Due(2, 100, lane)
-	old.Complete(1, Refused, lane)
-	old.Complete(2, 100, lane)
+	old.Due(2, 100)
+	old.Complete(1, Refused)
+	old.Complete(2, 100)
 
-	e := old.Encode(4096)
+	e := commitByDueTime(t, old)
 	for range 2 { // The second round reads a commit of the current release.
 		now := New(Options{})
 		now.Restore(decoded(t, e))
@@ -25,40 +25,36 @@ func TestUpgradeKeepsCompletedSetIfDueTimesNowParseDifferently(t *testing.T) {
 		now.MarkReread(1, Former{Due: Refused})
 		require.True(t, now.Read(1, 5000, lane, false), "it was dead-lettered")
 		require.True(t, now.Read(2, 100, lane, false))
-		e = now.Encode(4096)
+		e = commitAlone(t, now, 4096)
 	}
 }
 
-func TestCommitStaysFormatV1WhileRereadRecordIsPending(t *testing.T) {
-	const rules, lanes = 0x1234_0000_5678, 2 * maxLanes
+func TestCommitIsMarkedWhileRereadRecordIsPending(t *testing.T) {
+	const rules, lanes, last = 0x1234_0000_5678, 2 * maxLanes, 513
 	tr := New(Options{Fingerprint: rules})
 	tr.MarkReread(0, Former{Due: 1, Lane: 2, Moved: true})
 	tr.Read(0, 9000, 2, true)
-	last := int64(lanes*2*minGain + 1)
 	for o := int64(1); o <= last; o++ {
 		tr.Read(o, o, uint64(2+o%lanes), false)
+		tr.Due(o, o)
 	}
-	for o := int64(1); o <= last; o++ {
-		tr.Due(o, o, uint64(2+o%lanes))
+	tr.Complete(last, last)
+
+	for _, e := range []Encoded{commitAlone(t, tr, 4096), stored(t, "reread")} {
+		set := decoded(t, e)
+		require.Equal(t, 1, Version(e.Metadata))
+		require.True(t, set.segments[0].marked())
+		require.NotEqual(t, uint32(rules&0xffffffff), uint32(set.Fingerprint))
+		require.True(t, set.SameDues(rules))
+
+		restored := New(Options{Fingerprint: rules})
+		restored.Restore(set)
+		require.Equal(t, set.Fingerprint, decoded(t, commitAlone(t, restored, 4096)).Fingerprint, "a restore in progress keeps the mark")
+		require.True(t, restored.Read(last, last, uint64(2+last%lanes), true))
 	}
-	tr.Complete(last, last, uint64(2+last%lanes))
 
-	e := tr.Encode(4096)
-	set := decoded(t, e)
-	require.Equal(t, 1, Version(e.Metadata))
-	require.True(t, set.segments[0].marked())
-	require.Len(t, set.segments[0].horizons(), maxLanes-2)
-	require.NotEqual(t, uint32(rules&0xffffffff), uint32(set.Fingerprint))
-	require.True(t, set.SameDues(rules))
-
-	restored := New(Options{Fingerprint: rules})
-	restored.Restore(set)
-	require.Equal(t, set.Fingerprint, decoded(t, restored.Encode(4096)).Fingerprint, "a restore in progress keeps the mark")
-	require.True(t, restored.Read(last, last, uint64(2+last%lanes), true))
-
-	tr.Due(0, 9000, 2)
-	tr.Complete(0, 9000, 2)
-	set = decoded(t, tr.Encode(4096))
+	finish(tr, 0, 9000)
+	set := decoded(t, commitAlone(t, tr, 4096))
 	require.False(t, set.segments[0].marked())
 	require.EqualValues(t, rules, set.Fingerprint)
 }

@@ -2,6 +2,7 @@ package offset
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,14 +34,18 @@ func TestSetSaysOfEachRecordWhatRestoredTrackerSays(t *testing.T) {
 				}
 			}
 			for _, k := range pending {
-				tr.Due(k.Offset, k.Due, lanes[k.Offset])
+				tr.Due(k.Offset, k.Due)
 			}
 			for _, k := range pending {
 				if lanes[k.Offset] != slowLane && r.IntN(8) > 0 {
-					tr.Complete(k.Offset, k.Due, lanes[k.Offset])
+					tr.Complete(k.Offset, k.Due)
 				}
 			}
-			set = load(t, tr.Encode(4096), nil)
+			set = decoded(t, commitByDueTime(t, tr))
+			if first := slices.IndexFunc(keys, func(k Key) bool { return tr.IsPending(k.Offset) }); first >= 0 && len(set.segments) > 0 {
+				seg := &set.segments[0] // A lagging lane has its own cutoff.
+				seg.lanes = []laneHorizon{{slowLane, earlier(seg.horizon, keys[first])}}
+			}
 		}
 		for _, rules := range []uint64{fingerprint, fingerprint + 1, fingerprint + 1<<32} {
 			restored := New(Options{Fingerprint: rules})

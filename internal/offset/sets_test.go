@@ -16,63 +16,6 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-func TestSetOfDueTimeOffsetPairsBehavesLikeSortedSlice(t *testing.T) {
-	r := seeded(t)
-	for _, space := range []int64{50, 5000, 1 << 40} {
-		var s keySet
-		var model []Key
-		grow := 0.7
-		for i := range 30_000 {
-			if i%5000 == 0 {
-				grow = 0.1 + 0.8*r.Float64()
-			}
-			k := Key{r.Int64N(space), r.Int64N(3)}
-			if len(model) > 0 && r.Float64() > grow {
-				k = model[r.IntN(len(model))]
-				if r.IntN(3) == 0 {
-					k = model[0]
-				}
-			}
-			at, found := slices.BinarySearchFunc(model, k, Key.Compare)
-			if r.Float64() < grow {
-				require.Equal(t, !found, s.insert(k))
-				if !found {
-					model = slices.Insert(model, at, k)
-				}
-			} else {
-				require.Equal(t, found, s.remove(k))
-				if found {
-					model = slices.Delete(model, at, at+1)
-				}
-			}
-			if i%500 == 0 {
-				requireSameKeys(t, &s, model, Key{r.Int64N(space), r.Int64N(3)})
-			}
-		}
-		require.LessOrEqual(t, len(s.blocks), 2+4*len(model)/(maxBlockKeys/2))
-	}
-}
-
-func requireSameKeys(t *testing.T, s *keySet, model []Key, k Key) {
-	t.Helper()
-	require.NoError(t, s.verify())
-	require.True(t, slices.Equal(model, s.all()))
-	if len(model) > 0 {
-		require.Equal(t, model[0], s.min())
-	}
-	to := 0
-	var offsets []int64
-	for _, m := range model {
-		if !k.less(m) {
-			to++
-			offsets = append(offsets, m.Offset)
-		}
-	}
-	require.Equal(t, to, s.countTo(k))
-	require.Equal(t, len(model)-to, s.countAfter(k))
-	require.Equal(t, offsets, s.appendOffsets(nil, k))
-}
-
 func TestOffsetSetBehavesLikeSortedSlice(t *testing.T) {
 	r := seeded(t)
 	for _, gap := range []int64{1, 2, 100, 3000, 100_000} {

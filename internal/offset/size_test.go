@@ -37,7 +37,7 @@ func (f *flow) read(due int64, lane uint64) {
 // turn sends the records that are due at now, and applies the acknowledgements that arrive at now.
 func (f *flow) turn(now int64) {
 	for _, r := range f.due[now] {
-		f.t.Due(r.offset, r.due, r.lane)
+		f.t.Due(r.offset, r.due)
 		if !f.parked[r.lane] {
 			at := now + f.latency()
 			f.acks[at] = append(f.acks[at], r)
@@ -45,49 +45,42 @@ func (f *flow) turn(now int64) {
 	}
 	delete(f.due, now)
 	for _, r := range f.acks[now] {
-		f.t.Complete(r.offset, r.due, r.lane)
+		f.t.Complete(r.offset, r.due)
 		f.done++
 	}
 	delete(f.acks, now)
 }
 
-// requireSameAfterRestart rebuilds from a commit, and checks that exactly the completed records are done.
-func requireSameAfterRestart(t *testing.T, f *flow, e Encoded) {
+// requireSameAfterRestart rebuilds from a commit and from its fallback, and checks that exactly the completed records are done.
+// It reports whether the fallback holds them instead.
+func requireSameAfterRestart(t *testing.T, f *flow) (holds bool) {
 	t.Helper()
-	require.Zero(t, e.Dropped)
-	set, err := Decode(e.Metadata, f.t.encoder.id, e.Offset)
-	require.NoError(t, err)
-	again := New(Options{TopicID: f.t.encoder.id, Start: e.Offset, Fingerprint: 1, Nonce: 3})
-	again.Restore(set)
-	for o := e.Offset; o < f.t.Next(); o++ {
-		v := f.log[o-123_456_789]
-		if done := again.Read(o, v.due, v.lane, false); done == f.t.pending.has(o) {
-			require.Failf(t, "wrong", "offset %d: done %v", o, done)
+	log := new(memoryLog)
+	e := commitExactly(t, f.t, log, 4096)
+	require.LessOrEqual(t, len(e.Metadata), 4096)
+	require.Less(t, log.bytes, len(f.log)/7, "about a bit for each offset")
+	fallback := asOldRelease(t, e)
+	for _, set := range []*Set{load(t, e, log), fallback} {
+		again := New(Options{Start: e.Offset, Fingerprint: 1, Nonce: 3})
+		again.Restore(set)
+		for o := e.Offset; o < f.t.Next(); o++ {
+			v := f.log[o-123_456_789]
+			if set.Hold.Fate(o, v.due) == Kept {
+				continue
+			}
+			if done := again.Read(o, v.due, v.lane, false); done == f.t.pending.has(o) {
+				require.Failf(t, "wrong", "offset %d: done %v", o, done)
+			}
 		}
+		require.NoError(t, again.verify())
 	}
-	require.Equal(t, f.t.Pending(), again.Pending())
-	require.Equal(t, f.t.Low(), again.Low())
-	require.NoError(t, again.verify())
-	// The new owner's commit is no larger than the one that it restored.
-	next := again.Encode(4096)
-	require.Zero(t, next.Dropped)
-	require.LessOrEqual(t, len(next.Metadata), len(e.Metadata)+32)
+	return fallback.Hold != nil
 }
 
 func skipRaced(t *testing.T) {
 	t.Helper()
 	if raced || testing.Short() {
 		t.Skip("slow, and without goroutines: run make test-models")
-	}
-}
-
-func describe(t *testing.T, name string, e Encoded) {
-	t.Helper()
-	info, err := Inspect(e.Metadata)
-	require.NoError(t, err)
-	for _, s := range info.Segments {
-		t.Logf("%s: %d characters; offsets %d, lanes %d, pending %d, written as %s in %d bytes",
-			name, info.Characters, s.To-s.From, len(s.Lanes), s.Pending, s.Kinds, s.Bytes)
 	}
 }
 
@@ -111,19 +104,16 @@ func steadyFlow(records int, latency func() int64) (f *flow, now int64) {
 	return f, now
 }
 
-func TestCommitStaysSmallWithTwoFailingLanes(t *testing.T) {
+func TestRestartRepeatsNothingWithTwoFailingLanes(t *testing.T) {
 	skipRaced(t)
 	r := rand.New(rand.NewPCG(3, 4))
 	f, _ := steadyFlow(1_400_000, func() int64 { return 1 + r.Int64N(20) })
-	e := f.t.Encode(4096)
-	describe(t, "random delays, two lanes in trouble", e)
 	require.Greater(t, f.done, 1_000_000)
 	require.GreaterOrEqual(t, f.t.Above(), int64(f.done))
-	require.LessOrEqual(t, len(e.Metadata), 1024)
-	requireSameAfterRestart(t, f, e)
+	requireSameAfterRestart(t, f)
 }
 
-func TestCommitStaysSmallDuringBurst(t *testing.T) {
+func TestRestartRepeatsNothingDuringBurst(t *testing.T) {
 	skipRaced(t)
 	f := newFlow(nil)
 	r := rand.New(rand.NewPCG(5, 6))
@@ -134,7 +124,7 @@ func TestCommitStaysSmallDuringBurst(t *testing.T) {
 	}
 	// All records fall due. The targets progress at different speeds, and their batches are acknowledged out of order.
 	for _, rec := range f.due[now0] {
-		f.t.Due(rec.offset, rec.due, rec.lane)
+		f.t.Due(rec.offset, rec.due)
 	}
 	for i, id := range lanes {
 		var mine []flight
@@ -147,18 +137,15 @@ func TestCommitStaysSmallDuringBurst(t *testing.T) {
 			if n >= len(mine)/2-1000*i-500 && n%500 < 100 {
 				continue // this batch is still in flight
 			}
-			f.t.Complete(mine[n].offset, mine[n].due, mine[n].lane)
+			f.t.Complete(mine[n].offset, mine[n].due)
 			f.done++
 		}
 	}
-	e := f.t.Encode(4096)
-	describe(t, "burst of one instant, four targets", e)
 	require.Greater(t, f.done, 450_000)
-	require.LessOrEqual(t, len(e.Metadata), 1024)
-	requireSameAfterRestart(t, f, e)
+	requireSameAfterRestart(t, f)
 }
 
-func TestCommitStaysSmallInSingleTargetBurst(t *testing.T) {
+func TestRestartRepeatsNothingInSingleTargetBurst(t *testing.T) {
 	skipRaced(t)
 	f := newFlow(nil)
 	f.read(now0+86_400_000, LaneOf("tomorrow"))
@@ -167,24 +154,19 @@ func TestCommitStaysSmallInSingleTargetBurst(t *testing.T) {
 	}
 	burst := f.due[now0]
 	for _, rec := range burst[:600_000] {
-		f.t.Due(rec.offset, rec.due, rec.lane)
+		f.t.Due(rec.offset, rec.due)
 	}
 	for i, rec := range burst[:500_000] {
 		if i < 490_000 || i/2_000%2 == 1 {
-			f.t.Complete(rec.offset, rec.due, rec.lane)
+			f.t.Complete(rec.offset, rec.due)
 		}
 	}
-	e := f.t.Encode(4096)
-	describe(t, "burst of one instant, one target", e)
-	require.LessOrEqual(t, len(e.Metadata), 150)
-	requireSameAfterRestart(t, f, e)
+	require.False(t, requireSameAfterRestart(t, f), "the fallback has room for the records in flight")
 }
 
 func TestCommitOmitsNoCompletedRecordWhenAcksAreSlow(t *testing.T) {
 	skipRaced(t)
 	r := rand.New(rand.NewPCG(7, 8))
 	f, _ := steadyFlow(900_000, func() int64 { return 250 + r.Int64N(500) })
-	e := f.t.Encode(1 << 20)
-	describe(t, "every acknowledgement takes 250 to 750 ms", e)
-	requireSameAfterRestart(t, f, e)
+	requireSameAfterRestart(t, f)
 }

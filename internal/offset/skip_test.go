@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +18,7 @@ func TestOffsetSetFindsEveryGap(t *testing.T) {
 		var all []int64
 		at := r.Int64N(10_000)
 		for range r.IntN(12) {
-			at += []int64{0, 1, 100, minSkip - 1, minSkip, 3 * minSkip}[r.IntN(6)]
+			at += []int64{0, 1, 100, pageSize - 1, pageSize, 3 * pageSize}[r.IntN(6)]
 			step := []int64{1, 2, 50}[r.IntN(3)]
 			for range r.IntN(300) {
 				s.add(at)
@@ -31,7 +30,7 @@ func TestOffsetSetFindsEveryGap(t *testing.T) {
 		if s.len() > 0 {
 			s.min() // min advances page.first, which gaps must handle.
 		}
-		from, to := r.Int64N(at+1)*r.Int64N(2), at+r.Int64N(2*minSkip)
+		from, to := r.Int64N(at+1)*r.Int64N(2), at+r.Int64N(2*pageSize)
 		var want []span
 		for o := from; o < to; o++ {
 			if _, pending := slices.BinarySearch(all, o); !pending {
@@ -43,15 +42,13 @@ func TestOffsetSetFindsEveryGap(t *testing.T) {
 			}
 		}
 		require.Equal(t, want, slices.Collect(s.gaps(from, to)), "seed %d", seed)
-		long := slices.DeleteFunc(want, func(g span) bool { return g.to-g.from < minSkip })
-		require.ElementsMatch(t, long, s.longGaps(from, to), "seed %d", seed)
 	}
 }
 
 // skipRecord is a delayed record, or a cancel. The field victim is the offset of the record that a cancel removes.
 type skipRecord struct{ offset, due, victim int64 }
 
-// skipWorld simulates a log with cancels and long gaps, and an owner that skips the ranges in its commits.
+// skipWorld simulates a log with cancels and long gaps, and an owner that skips what its commits list as complete.
 type skipWorld struct {
 	t    *testing.T
 	r    *rand.Rand
@@ -63,6 +60,7 @@ type skipWorld struct {
 	cancelOdds float64
 	cancelled  map[int64]bool
 	tracker    *Tracker
+	progress   memoryLog
 	index      []skipRecord
 	read       int // records of the log that the owner has passed
 	skipped    int
@@ -80,7 +78,7 @@ func (w *skipWorld) produce() {
 		}
 		w.log, w.end = append(w.log, rec), w.end+1
 		if w.r.IntN(50) == 0 {
-			w.end += minSkip
+			w.end += pageSize
 		}
 	}
 }
@@ -109,30 +107,24 @@ func (w *skipWorld) send() {
 	slices.SortFunc(w.index, func(a, b skipRecord) int { return Key{a.due, a.offset}.Compare(Key{b.due, b.offset}) })
 	for ; len(w.index) > 0 && w.index[0].due <= w.now; w.index = w.index[1:] {
 		rec := w.index[0]
-		if w.tracker.Due(rec.offset, rec.due, 7); !w.tracker.IsPending(rec.offset) {
-			w.tracker.Discard(rec.offset, rec.due, 7)
+		if w.tracker.Due(rec.offset, rec.due); !w.tracker.IsPending(rec.offset) {
 			continue
 		}
 		if w.sent[rec.offset] || w.cancelled[rec.offset] {
 			w.t.Fatalf("offset %d is sent: already sent %t, cancelled %t", rec.offset, w.sent[rec.offset], w.cancelled[rec.offset])
 		}
 		w.sent[rec.offset] = true
-		w.tracker.Complete(rec.offset, rec.due, 7)
+		w.tracker.Complete(rec.offset, rec.due)
 	}
 }
 
 func (w *skipWorld) restart(limit int) {
-	w.tracker.AllowSkips(w.r.IntN(8) > 0)
-	e := w.tracker.Encode(limit)
-	require.True(w.t, strings.HasPrefix(e.Metadata, prefix))
-	require.Zero(w.t, e.Dropped)
-	set, err := Decode(e.Metadata, TopicID{}, e.Offset)
-	require.NoError(w.t, err)
-	w.tracker, w.index, w.read = New(Options{Start: e.Offset}), nil, 0
-	w.tracker.Restore(set)
+	e := commitExactly(w.t, w.tracker, &w.progress, limit)
+	require.Equal(w.t, 1, Version(e.Metadata))
+	w.tracker, w.index, w.read = restored(load(w.t, e, &w.progress)), nil, 0
 }
 
-func TestSkipRangesLoseNoRecordAcrossRandomRestarts(t *testing.T) {
+func TestSkippingLosesNoRecordAcrossRandomRestarts(t *testing.T) {
 	skipped := map[float64]int{}
 	for seed := range testseed.Range(t, 60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -169,99 +161,22 @@ func TestSkipRangesLoseNoRecordAcrossRandomRestarts(t *testing.T) {
 	}
 }
 
-// withPending returns a tracker that has read up to end, with records pending at some offsets.
-func withPending(end int64, offsets ...int64) *Tracker {
-	t := New(Options{})
-	t.AllowSkips(true)
-	for _, o := range offsets {
-		t.Read(o, 1000, 7, false)
-	}
-	t.Advance(end)
-	return t
-}
-
-func committedSet(t *testing.T, tracker *Tracker, limit int) *Set {
-	t.Helper()
-	e := tracker.Encode(limit)
-	set, err := Decode(e.Metadata, TopicID{}, e.Offset)
-	require.NoError(t, err)
-	return set
-}
-
-func TestCommitKeepsLongestSkipRangesIfNotAllFit(t *testing.T) {
-	var offsets []int64
-	at := int64(0)
-	for i := range int64(1000) {
-		offsets, at = append(offsets, at), at+1+minSkip+i
-	}
-	tracker := withPending(at, offsets...)
-	set := committedSet(t, tracker, 4096)
-	require.Len(t, set.skips, 4096/charactersPerSkip)
-	require.Equal(t, offsets[1000-len(set.skips)]+1, set.skips[0].from)
-
-	tracker.AllowSkips(false)
-	require.Empty(t, committedSet(t, tracker, 4096).skips)
-}
-
-func TestSkipRangeCoversCancelOnlyIfCancelledRecordIsCovered(t *testing.T) {
-	tracker := withPending(100_000, 0, 10, 50_000)
-	require.Equal(t, []span{{11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
-	tracker.MarkEffect(20_000)
-	require.Equal(t, []span{{1, 10}, {11, 50_000}, {50_001, 100_000}}, committedSet(t, tracker, 4096).skips)
-
-	var many []int64
-	for i := range int64(1000) {
-		many = append(many, 2*i)
-	}
-	tracker = withPending(100_000, many...)
-	tracker.MarkEffect(20_000)
-	require.Equal(t, []span{{20_001, 100_000}}, committedSet(t, tracker, 4096).skips, "too many gaps lie below the cancel")
-}
-
+// The stored commits "skips:N" have read 100,000 offsets, of which only N is pending.
 func TestRereadingFromBelowCommittedOffsetIgnoresSkipRanges(t *testing.T) {
 	tracker := New(Options{})
-	tracker.Restore(committedSet(t, withPending(100_000, 50), 4096))
+	tracker.Restore(decoded(t, stored(t, "skips:50")))
 	require.EqualValues(t, 60, tracker.SkipTo(60), "it may cancel an offset below 50")
 	require.False(t, tracker.Read(50, 1000, 7, false))
 	require.True(t, tracker.Read(60, 1000, 7, false))
-	require.Empty(t, committedSet(t, tracker, 4096).skips)
-}
-
-func TestCommitListsNoSkipRangeWhileAllRecordsAreHeld(t *testing.T) {
-	tracker := withPending(100_000, 50)
-	tracker.SetHold(&Hold{Below: 50, Due: Everything})
-	require.Empty(t, committedSet(t, tracker, 4096).skips)
+	require.Empty(t, commitOf(t, tracker, 4096).skips)
 }
 
 func TestTruncationShortensSkippedOffsetRanges(t *testing.T) {
 	tracker := New(Options{})
-	tracker.Restore(committedSet(t, withPending(100_000, 0), 4096).Below(70_000))
+	tracker.Restore(decoded(t, stored(t, "skips:0")).Below(70_000))
 	require.EqualValues(t, 69_999, tracker.Skippable())
 	require.EqualValues(t, 70_000, tracker.SkipTo(1))
 	require.False(t, tracker.Read(70_000, 1000, 7, false))
-}
-
-// A reader that ignores skip ranges reads their records, and must find them done without storing each one.
-func TestReleaseWithoutSkipRangesSeesTheirRecordsAsComplete(t *testing.T) {
-	const n = 2 * minSkip
-	tracker := withPending(1, 0)
-	for o := int64(1); o <= n; o++ {
-		tracker.Read(o, 500, 7, false)
-		tracker.Due(o, 500, 7)
-		tracker.Complete(o, 500, 7)
-	}
-	skipping := New(Options{})
-	skipping.Restore(committedSet(t, tracker, 4096))
-	skipping.Read(0, 1000, 7, false)
-	skipping.Advance(skipping.SkipTo(1))
-	set := committedSet(t, skipping, 4096)
-
-	reading := New(Options{})
-	reading.Restore(&Set{segments: append(set.segments, set.skipSegment())})
-	for o := int64(1); o <= n; o++ {
-		require.True(t, reading.Read(o, 500, 7, false))
-	}
-	require.Zero(t, reading.prediction.early.len())
 }
 
 func TestSkipperPassesOnlyCompletedOffsets(t *testing.T) {
@@ -270,7 +185,7 @@ func TestSkipperPassesOnlyCompletedOffsets(t *testing.T) {
 		before.Read(at, 2000, 7, false)
 	}
 	for _, at := range []int64{1, 2, 4, 5} {
-		before.Complete(at, 2000, 7)
+		before.Complete(at, 2000)
 	}
 	log := new(memoryLog)
 	tr := New(Options{})
@@ -280,5 +195,24 @@ func TestSkipperPassesOnlyCompletedOffsets(t *testing.T) {
 	require.NotNil(t, skipTo)
 	for from, want := range []int64{0, 3, 3, 3, 6, 6, 6, 7} {
 		require.Equal(t, want, skipTo(int64(from)), "from offset %d", from)
+	}
+}
+
+func TestSkipRangesStayCompleteInLaterCommits(t *testing.T) {
+	for _, readTo := range []int64{0, 1, 50_000, 100_000} {
+		tracker := restored(decoded(t, stored(t, "skips:0")))
+		if readTo > 0 {
+			tracker.Read(0, 1000, 7, false)
+			tracker.Advance(readTo)
+		}
+		e := commitAlone(t, tracker, 4096)
+		for _, set := range []*Set{decoded(t, e), asOldRelease(t, e)} {
+			next := restored(set)
+			require.False(t, next.Read(0, 1000, 7, false))
+			for _, at := range []int64{1, 49_999, 50_000, 99_999} {
+				require.True(t, next.Read(at, 5000, 7, false), "offset %d, after reading to %d", at, readTo)
+			}
+			require.False(t, next.Read(100_000, 1000, 7, false))
+		}
 	}
 }

@@ -11,7 +11,7 @@ type fact struct {
 	byRules bool   // due and lane come from the rules
 	due     int64  // under version 0 of the rules
 	target  int    // under version 0 of the rules
-	key     int32  // the hash of the record's key
+	key     int32  // the hash of the record's key; negative: it has none
 	listed  uint64 // the record is refused if the rules' version modulo 4 equals this value
 }
 
@@ -42,23 +42,17 @@ func (f fact) under(rules uint64) timing {
 	return timing{due: f.due, lane: laneNames[f.target]}
 }
 
-// hash returns the record's key hash under a partitioner.
-func (f fact) hash(partitioner uint32) int32 {
-	if f.key == NoKey {
-		return NoKey
-	}
-	return f.key / int32(1+4*partitioner)
+// goesTo reports whether a partitioner sends the record to a partition.
+func (f fact) goesTo(partitioner uint32, p Part) bool {
+	return f.key >= 0 && f.key/int32(1+4*partitioner)%p.Of == p.Index
 }
 
-func (f fact) placement(now uint32) Placement {
-	return Placement{Partitioner: now, MayTake: func(partitioner uint32, p Part) bool { return p.takes(f.hash(partitioner)) }}
-}
+func (f fact) placement() Placement { return Placement{MayTake: f.goesTo} }
 
 // flight is a pending record in the simulated partition.
 type flight struct {
 	offset int64
 	timing
-	in uint64 // the lane that the tracker has it in
 }
 
 func (f flight) key() Key { return Key{f.due, f.offset} }
@@ -66,7 +60,6 @@ func (f flight) key() Key { return Key{f.due, f.offset} }
 // commit is the offset and metadata that the consumer group stores.
 type commit struct {
 	Encoded
-	rules uint64
 	known map[int64]bool // the offsets that the owner knew to be done
 }
 
@@ -81,11 +74,7 @@ func (w *world) read(n int) error {
 		}
 		v := f.under(w.rules)
 		w.stats.Reads++
-		in, done := w.t.ReadPlaced(offset, v.due, v.lane, f.placement(w.partitioner), v.fromRules)
-		if in != v.lane {
-			w.stats.Within++
-		}
-		if done {
+		if w.t.ReadPlaced(offset, v.due, v.lane, f.placement(), v.fromRules) {
 			w.stats.Skipped++
 			if !w.completed[offset] {
 				return fmt.Errorf("LOST: offset %d is said to be done", offset)
@@ -93,10 +82,10 @@ func (w *world) read(n int) error {
 			w.done[offset] = true
 			continue
 		}
-		if w.before[offset] {
+		if w.before[offset] || w.remembered[offset] {
 			return fmt.Errorf("offset %d is sent again, the sets say that it is done", offset)
 		}
-		w.hold(flight{offset, v, in})
+		w.hold(flight{offset, v})
 	}
 	return nil
 }
@@ -112,58 +101,8 @@ func (w *world) hold(f flight) {
 }
 
 func (w *world) send(f flight) {
-	w.t.Due(f.offset, f.due, f.in)
-	if part, ok := w.partFor(f); ok {
-		w.move(&f, part)
-	}
+	w.t.Due(f.offset, f.due)
 	w.sent = append(w.sent, f)
-}
-
-// partFor returns the isolated partition that a record must wait for: one that is failing, or that still has
-// waiting records.
-func (w *world) partFor(f flight) (Part, bool) {
-	key := w.log[f.offset-w.start].hash(w.partitioner)
-	if f.due == Refused || f.in != f.lane {
-		return Part{}, false
-	}
-	if part, ok := w.apart[f.lane]; ok && part.takes(key) {
-		return part, true
-	}
-	for _, other := range w.sent {
-		if p := w.t.prediction.open.parts[other.in]; p != nil && p.lane == f.lane && p.part.takes(key) {
-			return p.part, true
-		}
-	}
-	return Part{}, false
-}
-
-func (w *world) move(f *flight, part Part) {
-	w.stats.Moved++
-	to := w.t.PartBy(f.lane, part, w.partitioner)
-	w.t.Move(f.offset, f.due, f.in, to)
-	f.in = to
-}
-
-// divide makes one partition of a target fail, or lets all partitions recover.
-func (w *world) divide() {
-	lane := laneNames[w.r.IntN(7)]
-	if w.r.IntN(2) == 0 {
-		delete(w.apart, lane)
-		return
-	}
-	of := int32(2 + w.r.IntN(3))
-	w.apart[lane] = Part{Index: w.r.Int32N(of), Of: of}
-	for i := range w.sent {
-		if part, ok := w.partFor(w.sent[i]); ok {
-			w.move(&w.sent[i], part)
-		}
-	}
-}
-
-// waits reports whether a record's target partition is failing.
-func (w *world) waits(f flight) bool {
-	part, ok := w.apart[f.lane]
-	return ok && f.due != Refused && part.takes(w.log[f.offset-w.start].hash(w.partitioner))
 }
 
 func (w *world) fire() {
@@ -173,16 +112,24 @@ func (w *world) fire() {
 	}
 }
 
-func (w *world) acknowledge() {
-	kept := w.sent[:0]
+// split chooses the sent records that their targets accept.
+func (w *world) split() (accepted, rest []flight) {
 	for _, f := range w.sent {
-		if w.parked[w.log[f.offset-w.start].target] || w.waits(f) || w.r.Float64() > w.ackOdds {
-			kept = append(kept, f)
-			continue
+		if w.parked[w.log[f.offset-w.start].target] || w.r.Float64() > w.ackOdds {
+			rest = append(rest, f)
+		} else {
+			accepted = append(accepted, f)
 		}
+	}
+	return accepted, rest
+}
+
+func (w *world) acknowledge() {
+	var batch []flight
+	batch, w.sent = w.split()
+	for _, f := range batch {
 		w.complete(f)
 	}
-	w.sent = kept
 	if w.r.IntN(20) == 0 {
 		w.parked = map[int]bool{w.r.IntN(7): true}
 	}
@@ -192,16 +139,7 @@ func (w *world) complete(f flight) {
 	w.stats.Completions++
 	w.completed[f.offset] = true
 	w.done[f.offset] = true
-	w.t.Complete(f.offset, f.due, f.in)
-	w.overtake(f)
-}
-
-func (w *world) overtake(f flight) {
-	for id, p := range w.t.prediction.open.parts {
-		if f.due != Refused && p.lane == f.lane && id != f.in && p.partitioner == w.partitioner && p.part.takes(w.log[f.offset-w.start].hash(w.partitioner)) {
-			w.t.Overtaken(f.offset, f.due, id)
-		}
-	}
+	w.t.Complete(f.offset, f.due)
 }
 
 // forward completes some of the oldest pending records before they are due.
@@ -228,12 +166,12 @@ func (w *world) mistakes() {
 		w.t.Read(offset, w.now, 1, false)
 	}
 	if offset >= w.t.Next() || !w.holds(offset) {
-		w.t.Complete(offset, w.now+w.r.Int64N(1000), uint64(w.r.IntN(3)))
-		w.t.Due(offset, w.now+w.r.Int64N(1000), uint64(w.r.IntN(3)))
+		w.t.Complete(offset, w.now+w.r.Int64N(1000))
+		w.t.Due(offset, w.now+w.r.Int64N(1000))
 	}
 	if len(w.sent) > 0 {
 		f := w.sent[w.r.IntN(len(w.sent))]
-		w.t.Due(f.offset, f.due, f.in)
+		w.t.Due(f.offset, f.due)
 	}
 	if !w.t.started {
 		return
@@ -244,4 +182,65 @@ func (w *world) mistakes() {
 func (w *world) holds(offset int64) bool {
 	same := func(f flight) bool { return f.offset == offset }
 	return slices.ContainsFunc(w.index, same) || slices.ContainsFunc(w.sent, same)
+}
+
+// describeByDueTime returns one of the many sets by due time that are true of what the owner has read. It chooses random cutoffs,
+// and lists the records for which they are wrong.
+func (w *world) describeByDueTime() *Set {
+	s := &Set{TopicID: w.id(), Offset: w.t.Low(), Fingerprint: w.rules}
+	seg := segment{from: w.t.Low(), to: w.t.Next(), horizon: w.t.order.lastDue}
+	lagging := func() Key { return earlier(seg.horizon, Key{Due: w.now - w.r.Int64N(2000)}) }
+	for _, id := range slices.Sorted(slices.Values(laneNames[:w.r.IntN(4)])) {
+		seg.lanes = append(seg.lanes, laneHorizon{id, lagging()})
+	}
+	for range w.r.IntN(3) {
+		of := 2 + w.r.Int32N(3)
+		seg.parts = append(seg.parts, partHorizon{partOf{laneNames[w.r.IntN(7)], Part{w.r.Int32N(of), of}, w.r.Uint32N(3)}, lagging()})
+	}
+	if w.r.IntN(3) == 0 {
+		s.skips = slices.DeleteFunc(slices.Collect(w.t.pending.gaps(seg.from, seg.to)), func(gap span) bool { return gap.to-gap.from < 10 })
+	}
+	cutoffs := seg
+	for o := seg.from; o < seg.to; o++ {
+		f := w.fact(o)
+		if !f.exists || contains(s.skips, o) {
+			continue
+		}
+		switch predicted := cutoffs.says(o, f.under(w.rules), f, false); {
+		case predicted && w.t.IsPending(o):
+			seg.pending = appendOffset(seg.pending, o)
+		case !predicted && !w.t.IsPending(o):
+			seg.done = appendOffset(seg.done, o)
+		}
+	}
+	if seg.from < seg.to {
+		s.segments = []segment{seg}
+	}
+	return s
+}
+
+// says is the model of segment.isDone. changed is true if the record's due time may differ from what the writer computed.
+func (s *segment) says(offset int64, v timing, f fact, changed bool) bool {
+	switch {
+	case offset < s.from || offset >= s.to:
+		return false
+	case s.whole || contains(s.done, offset):
+		return true
+	case changed || contains(s.pending, offset):
+		return false
+	}
+	cutoff := s.horizon
+	if v.due != Refused && v.lane != refusedLane {
+		for _, l := range s.lanes {
+			if l.id == v.lane {
+				cutoff = l.done
+			}
+		}
+	}
+	for _, p := range s.parts {
+		if v.due != Refused && p.lane == v.lane && f.goesTo(p.partitioner, p.part) {
+			cutoff = earlier(cutoff, p.done)
+		}
+	}
+	return Key{v.due, offset}.Compare(cutoff) <= 0
 }
