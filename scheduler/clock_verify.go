@@ -28,7 +28,7 @@ func (s *Scheduler) pollBrokerClock() {
 	clock := s.parts.Clock
 	var last time.Time
 	var lastAsked time.Duration // boot time
-	for backoff := minVerifyBackoff; clock.unconfirmed(); backoff = min(2*backoff, maxVerifyBackoff) {
+	for tries := 0; clock.unconfirmed(); tries++ {
 		asked := clock.Boot()
 		ctx, cancel := context.WithTimeout(s.ctx, verifyTimeout)
 		at, err := s.parts.Witness.Stamped(ctx)
@@ -45,6 +45,6 @@ func (s *Scheduler) pollBrokerClock() {
 			last = at
 			lastAsked = asked
 		}
-		wait.Sleep(s.ctx, backoff)
+		wait.Sleep(s.ctx, wait.Backoff(minVerifyBackoff, maxVerifyBackoff, tries))
 	}
 }

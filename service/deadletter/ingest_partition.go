@@ -71,19 +71,19 @@ func (a *readAttempt) reject(why error) {
 
 func (p *partitionReader) run(ctx context.Context) {
 	defer close(p.done)
-	for pause := readBackoff; ; pause = min(2*pause, maxReadBackoff) {
+	for tries := 0; ; tries++ {
 		before := p.stored.Load()
 		err := p.read(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if p.stored.Load() != before {
-			pause = readBackoff
+			tries = 0
 		}
 		if errors.Is(err, ErrMoved) {
 			p.log.Debug("another process advanced the stored position, reloading it")
 		}
-		if !wait.Sleep(ctx, wait.Jitter(pause)) {
+		if !wait.Sleep(ctx, wait.Jitter(wait.Backoff(readBackoff, maxReadBackoff, tries))) {
 			return
 		}
 	}

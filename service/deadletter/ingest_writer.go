@@ -143,7 +143,7 @@ func (w *ingestWriter) run(ctx context.Context) {
 // writeAll stores buffered incidents in one transaction, retrying while the store is unavailable. If the store rejects the
 // transaction, each partition's incidents are written separately, so that only the partition at fault is read again.
 func (w *ingestWriter) writeAll(ctx context.Context, buffered []*bufferedPage) {
-	for pause := writeBackoff; ; pause = min(2*pause, maxWriteBackoff) {
+	for tries := 0; ; tries++ {
 		buffered = w.dropRejected(buffered)
 		if len(buffered) == 0 {
 			return
@@ -154,7 +154,7 @@ func (w *ingestWriter) writeAll(ctx context.Context, buffered []*bufferedPage) {
 			w.written(buffered, news)
 			return
 		case isUnavailable(err):
-			if !wait.Sleep(ctx, pause) {
+			if !wait.Sleep(ctx, wait.Backoff(writeBackoff, maxWriteBackoff, tries)) {
 				return
 			}
 		case ctx.Err() != nil:

@@ -9,15 +9,20 @@ import (
 	"delay-scheduler/internal/base/wait"
 )
 
+// replayBackoff returns the pause before a replay repeats a call to Kafka or the store.
+func replayBackoff(tries int) time.Duration {
+	return wait.Backoff(50*time.Millisecond, 2*time.Second, tries)
+}
+
 // retry repeats call while its error is retriable, for at most ReplayerOptions.Patience.
 func (r *Replayer) retry(ctx context.Context, retriable func(error) bool, call func(context.Context) error) error {
 	began := time.Now()
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 2*time.Second) {
+	for tries := 0; ; tries++ {
 		err := call(ctx)
 		if err == nil || !retriable(err) {
 			return err
 		}
-		if time.Since(began) > r.opts.Patience || !wait.Sleep(ctx, backoff) {
+		if time.Since(began) > r.opts.Patience || !wait.Sleep(ctx, replayBackoff(tries)) {
 			return err
 		}
 	}

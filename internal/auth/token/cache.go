@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 const (
@@ -48,7 +50,7 @@ type Cache struct {
 	fetching  chan struct{} // closed when the running fetch ends; nil if none is running
 	err       error         // the error of the last fetch
 	failedAt  time.Time
-	backoff   time.Duration
+	failures  int // of the fetches since the last token
 }
 
 // NewCache returns an empty cache. The first use fetches a token.
@@ -130,14 +132,14 @@ func (c *Cache) store(token Token, err error, now time.Time) {
 	c.fetching = nil
 	c.err = err
 	if err != nil {
-		c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
 		c.failedAt = now
-		c.nextFetch = now.Add(c.backoff)
+		c.nextFetch = now.Add(wait.Backoff(minBackoff, maxBackoff, c.failures))
+		c.failures++
 		return
 	}
 	c.token = token
 	c.fetchedAt = now
-	c.backoff = 0
+	c.failures = 0
 	// Fetch the next token after half of this one's remaining lifetime. minBackoff keeps that interval from shrinking
 	// towards zero if the issuer returns the same token again and again until it expires.
 	c.nextFetch = now.Add(min(max(lifetime/2, minBackoff), lifetime))

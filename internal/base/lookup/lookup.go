@@ -38,13 +38,13 @@ func Run(ctx context.Context, attempt func(context.Context) error, report func(e
 	s := &state{report: report, giveUp: time.AfterFunc(GiveUpAfter, func() { cancel(errStalled) })}
 	defer s.giveUp.Stop()
 	ctx = context.WithValue(ctx, stateKey{}, s)
-	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for tries := 0; ctx.Err() == nil; tries++ {
 		err := attempt(ctx)
 		if err == nil {
 			return nil
 		}
 		Failed(ctx, err)
-		wait.Sleep(ctx, pause)
+		wait.Sleep(ctx, wait.Backoff(minPause, maxPause, tries))
 	}
 	if last := s.failure.Load(); last != nil {
 		return fmt.Errorf("%w: %w", context.Cause(ctx), *last)

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 const (
@@ -20,7 +22,7 @@ type dialBackoff struct {
 	mu       sync.Mutex // guards the fields below
 	err      error      // of the last dial
 	failedAt time.Time
-	pause    time.Duration
+	failures int           // since the last dial that succeeded
 	next     time.Time     // the earliest start of the next dial
 	changed  chan struct{} // closed and replaced when a dial ends
 }
@@ -56,9 +58,9 @@ func (b *dialBackoff) record(began time.Time, err error) {
 	defer b.mu.Unlock()
 	b.err = err
 	if err == nil {
-		b.pause = 0
-	} else if !began.Before(b.failedAt) || b.pause == 0 { // Dials that ran at the same time count as one.
-		b.pause = min(max(2*b.pause, minDialBackoff), maxDialBackoff)
+		b.failures = 0
+	} else if !began.Before(b.failedAt) || b.failures == 0 { // Dials that ran at the same time count as one.
+		b.failures++
 		b.failedAt = time.Now()
 		b.postpone()
 	}
@@ -68,7 +70,10 @@ func (b *dialBackoff) record(began time.Time, err error) {
 
 // postpone adds jitter, so that the pods of a service do not dial in step.
 func (b *dialBackoff) postpone() {
-	b.next = time.Now().Add(b.pause - rand.N(b.pause/4+1))
+	if b.failures > 0 {
+		pause := wait.Backoff(minDialBackoff, maxDialBackoff, b.failures-1)
+		b.next = time.Now().Add(pause - rand.N(pause/4+1))
+	}
 }
 
 func (b *dialBackoff) failing() bool {

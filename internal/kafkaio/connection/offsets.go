@@ -68,7 +68,7 @@ func (c *Coordinator) fetchOffsets(ctx context.Context, partitions []TopicPartit
 // AwaitOffsets fetches the group's committed offsets, and retries until it succeeds or ctx ends.
 // It passes each error to the callback, except ErrUnstableOffsetCommit, which only means that a transaction is still open.
 func (c *Coordinator) AwaitOffsets(ctx context.Context, partitions []TopicPartition, failed func(error)) (map[TopicPartition]Committed, error) {
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	for tries := 0; ; tries++ {
 		found, err := c.Offsets(ctx, partitions)
 		if err == nil {
 			return found, nil
@@ -76,7 +76,7 @@ func (c *Coordinator) AwaitOffsets(ctx context.Context, partitions []TopicPartit
 		if !errors.Is(err, sarama.ErrUnstableOffsetCommit) {
 			failed(err)
 		}
-		if !wait.Sleep(ctx, backoff) {
+		if !wait.Sleep(ctx, wait.Backoff(50*time.Millisecond, time.Second, tries)) {
 			return nil, context.Cause(ctx)
 		}
 	}

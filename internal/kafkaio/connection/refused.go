@@ -3,6 +3,8 @@ package connection
 import (
 	"context"
 	"time"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 // A broker serves other requests in spite of a quota, but answers a fetch without records. So a client id whose requests keep
@@ -24,11 +26,7 @@ func (c *Conn) FetchRefused(throttle time.Duration) {
 }
 
 func fetchBackoff(throttle time.Duration, refusals int32) time.Duration {
-	pause := throttle
-	for ; refusals > promptRefetches && pause < maxFetchBackoff; refusals-- {
-		pause = min(2*pause, maxFetchBackoff)
-	}
-	return pause
+	return max(throttle, wait.Backoff(throttle, maxFetchBackoff, int(max(refusals-promptRefetches, 0))))
 }
 
 // SharesQuota reports whether the connection has the client id of the short requests, which cannot pause for a fetch.

@@ -63,10 +63,10 @@ func (s *session) takeSeat(ctx context.Context) error {
 // fence each other in a tight loop.
 func (s *session) backOff(ctx context.Context) {
 	if time.Since(s.seatedAt) > 2*maxSeatBackoff {
-		s.backoff = 0
+		s.fenced = 0
 	}
-	s.backoff = min(max(2*s.backoff, minSeatBackoff), maxSeatBackoff)
-	wait.Sleep(ctx, wait.Jitter(s.backoff))
+	wait.Sleep(ctx, wait.Jitter(wait.Backoff(minSeatBackoff, maxSeatBackoff, s.fenced)))
+	s.fenced++
 }
 
 func (s *session) leaveSeat() {

@@ -48,7 +48,7 @@ type session struct {
 	pool     *produce.Pool
 	seat     int
 	seatedAt time.Time
-	backoff  time.Duration // pause before taking the transactional ids back after they were fenced
+	fenced   int // how often in a row the transactional ids were fenced soon after they were taken
 
 	ctx    context.Context //nolint:containedctx // End cancels it
 	cancel context.CancelFunc
@@ -83,7 +83,7 @@ func (p *Producer) Begin(ctx context.Context, m group.Membership) group.Transact
 	s := &session{producer: p, member: m, wake: make(chan struct{}, 1), done: make(chan struct{}), taken: make(map[connection.TopicPartition]bool)}
 	s.reserved = make(map[connection.TopicPartition]bool)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for tries := 0; ; tries++ {
 		err := s.takeSeat(ctx)
 		if err == nil {
 			taking, cancel := context.WithTimeout(ctx, takeoverWait)
@@ -91,6 +91,7 @@ func (p *Producer) Begin(ctx context.Context, m group.Membership) group.Transact
 			cancel()
 			break
 		}
+		backoff := wait.Backoff(minBackoff, maxBackoff, tries)
 		if m.Lost() || backoff == maxBackoff || !wait.Sleep(ctx, backoff) {
 			p.log.Info("the transactional ids are not taken yet", zap.Error(err))
 			break
@@ -144,7 +145,7 @@ func (s *session) End() {
 // run begins a transaction whenever calls of Transact are waiting, and commits each transaction on its own goroutine.
 func (s *session) run() {
 	defer close(s.done)
-	for backoff := time.Duration(0); ; {
+	for failures := 0; ; {
 		oldest, ok := s.awaitCall()
 		if !ok {
 			return
@@ -152,13 +153,13 @@ func (s *session) run() {
 		txn, err := s.begin(oldest)
 		if err != nil {
 			s.failQueued(err)
-			backoff = min(max(2*backoff, minBackoff), maxBackoff)
 			if !s.member.Lost() {
-				wait.Sleep(s.ctx, backoff)
+				wait.Sleep(s.ctx, wait.Backoff(minBackoff, maxBackoff, failures))
 			}
+			failures++
 			continue
 		}
-		backoff = 0
+		failures = 0
 		if left := linger - time.Since(oldest); left > 0 {
 			wait.Sleep(s.ctx, left)
 		}

@@ -99,14 +99,14 @@ func (c *saramaClient) Coordinator(string) (*sarama.Broker, error) {
 	// Allow time to open two connections, even beyond the retry timeout: one to any broker, and one to the coordinator.
 	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, findCoordinatorTimeout, 2)
 	defer cancel()
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	for tries := 0; ; tries++ {
 		link, err := c.coordinator.Connect(ctx)
 		if err == nil {
 			c.report(nil)
 			return link.Broker, nil
 		}
 		c.report(err)
-		if !wait.Sleep(retries, backoff) {
+		if !wait.Sleep(retries, wait.Backoff(50*time.Millisecond, time.Second, tries)) {
 			return nil, err
 		}
 	}
@@ -128,7 +128,8 @@ func (c *saramaClient) RefreshMetadata(topics ...string) error {
 	ctx, cancel := connection.WithOpenTimeout(c.attemptContext(), c.config, missingTopicGrace+2*connection.LookupTimeout, 1)
 	defer cancel()
 	deadline := time.Now().Add(missingTopicGrace)
-	for backoff := 100 * time.Millisecond; ; backoff *= 2 {
+	for tries := 0; ; tries++ {
+		backoff := wait.Backoff(100*time.Millisecond, missingTopicGrace, tries)
 		states, err := c.handle.Topics(ctx, topics...)
 		if err == nil {
 			// A broker that has just started may not know every topic. So accept a response that lacks a known topic only on the

@@ -22,7 +22,7 @@ func (c *committer) store(batch []pendingCommit) {
 	defer cancel()
 	t := &commitAttempt{session: s}
 	start := time.Now()
-	for backoff := minCommitBackoff; ; backoff = min(2*backoff, maxCommitBackoff) {
+	for tries := 0; ; tries++ {
 		batch = c.try(ctx, t, batch)
 		switch {
 		case len(batch) == 0:
@@ -35,6 +35,7 @@ func (c *committer) store(batch []pendingCommit) {
 			t.split = false
 			continue
 		}
+		backoff := wait.Backoff(minCommitBackoff, maxCommitBackoff, tries)
 		if connection.Throttled(t.last) {
 			backoff = max(backoff, connection.ThrottlePause)
 		}

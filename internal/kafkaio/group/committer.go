@@ -55,7 +55,7 @@ type pendingCommit struct {
 	kafkaio.Commit
 	session   *Session
 	since     time.Time
-	backoff   time.Duration // wait before the next retry after UNKNOWN_TOPIC_OR_PARTITION; see postpone
+	postponed int // how often it was queued again after UNKNOWN_TOPIC_OR_PARTITION
 	notBefore time.Time
 }
 
@@ -168,8 +168,9 @@ func (c *committer) next() []pendingCommit {
 // postpone queues a commit again after a backoff. Other partitions are not delayed, and the partition's own
 // commits stay in order.
 func (c *committer) postpone(p pendingCommit, code error) {
-	p.backoff = min(max(2*p.backoff, minCommitBackoff), maxCommitBackoff)
-	p.notBefore = time.Now().Add(p.backoff)
+	backoff := wait.Backoff(minCommitBackoff, maxCommitBackoff, p.postponed)
+	p.postponed++
+	p.notBefore = time.Now().Add(backoff)
 	if p.notBefore.Sub(p.since) > c.budget {
 		p.Done(fmt.Errorf("%w: %w", kafkaio.ErrUnavailable, code))
 		return
@@ -177,7 +178,7 @@ func (c *committer) postpone(p pendingCommit, code error) {
 	c.mu.Lock()
 	c.queue = slices.Insert(c.queue, 0, p)
 	c.mu.Unlock()
-	time.AfterFunc(p.backoff, c.signal)
+	time.AfterFunc(backoff, c.signal)
 }
 
 func (c *committer) markIdle() {

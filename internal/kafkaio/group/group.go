@@ -138,7 +138,7 @@ func (g *Group) Run(ctx context.Context) error {
 }
 
 func (g *Group) loop(ctx context.Context) error {
-	backoff := minRejoinBackoff
+	failures := 0
 	for ctx.Err() == nil {
 		view, err := g.awaitTopics(ctx)
 		if err != nil {
@@ -159,14 +159,14 @@ func (g *Group) loop(ctx context.Context) error {
 			return fatal
 		}
 		if !g.began.IsZero() && time.Since(g.began) > backoffResetAfter {
-			backoff = minRejoinBackoff
+			failures = 0
 		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, errTopicsChanged) {
 			continue
 		}
 		g.reportJoinError(g.explain(err))
-		wait.Sleep(ctx, wait.Jitter(backoff))
-		backoff = min(2*backoff, maxRejoinBackoff)
+		wait.Sleep(ctx, wait.Jitter(wait.Backoff(minRejoinBackoff, maxRejoinBackoff, failures)))
+		failures++
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func (g *Group) reportSetupError(ctx context.Context, err error) {
 // group leader has just assigned that topic, so the broker that we asked may merely be behind.
 func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]connection.TopicState, error) {
 	deadline := time.Now().Add(missingTopicGrace)
-	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	for tries := 0; ; tries++ {
 		states, err := g.client.handle.Topics(ctx, topics...)
 		missing := slices.ContainsFunc(topics, func(name string) bool { return states[name].Err != nil })
 		switch {
@@ -149,7 +149,7 @@ func (g *Group) awaitStates(ctx context.Context, topics []string) (map[string]co
 		default:
 			g.client.handle.Rotate()
 		}
-		if !wait.Sleep(ctx, backoff) {
+		if !wait.Sleep(ctx, wait.Backoff(50*time.Millisecond, time.Second, tries)) {
 			return nil, context.Cause(ctx)
 		}
 	}

@@ -71,7 +71,8 @@ func (g *Group) discover(ctx context.Context) (subscription, error) {
 // awaitTopics returns the topics to subscribe to, and blocks until there is at least one or ctx ends.
 // It runs before every join, so that the join covers the latest topic changes and they cause no second rebalance.
 func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
-	for backoff := minDiscoveryBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
+	for failures := 0; ; {
+		backoff := wait.Backoff(minDiscoveryBackoff, maxDiscoveryBackoff, failures)
 		view, err := g.discover(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -82,11 +83,13 @@ func (g *Group) awaitTopics(ctx context.Context) (subscription, error) {
 			return g.subscribed, nil
 		case err != nil:
 			g.reportBrokerError(err)
+			failures++
 		case len(view) > 0:
 			g.idling = false
 			return view, nil
 		default:
 			g.idle()
+			failures = 0
 			backoff = min(g.opts.RefreshInterval()/2, maxDiscoveryBackoff)
 		}
 		if !wait.Sleep(ctx, backoff) {
@@ -212,7 +215,7 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 // meanwhile may have no owner. So may those of other members, if its previous process was the leader and could not see them.
 func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline) bool {
 	failures := 0
-	for backoff := joinBackoff; ; backoff = min(2*backoff, maxDiscoveryBackoff) {
+	for tries := 0; ; tries++ {
 		covered, settled, err := g.covered(ctx, base)
 		switch {
 		case err == nil && settled:
@@ -226,7 +229,7 @@ func (g *Group) checkCoverage(ctx context.Context, base map[string]topicBaseline
 				return false
 			}
 		}
-		if !wait.Sleep(ctx, backoff) {
+		if !wait.Sleep(ctx, wait.Backoff(joinBackoff, maxDiscoveryBackoff, tries)) {
 			return true
 		}
 	}

@@ -149,10 +149,10 @@ func (sq *sequencer) requestIdentity() {
 	}
 	sq.identityRequested = true
 	sq.wg.Go(func() {
-		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		for tries := 0; ; tries++ {
 			resp, err := sq.initProducerID()
 			sq.inbox.post(func(now time.Time) { sq.handleIdentity(resp, err, now) })
-			if err == nil || !wait.Sleep(sq.ctx, backoff) {
+			if err == nil || !wait.Sleep(sq.ctx, wait.Backoff(minBackoff, maxBackoff, tries)) {
 				return
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 type isolation struct {
 	slow      bool
 	fastSince time.Time // since when all responses have been fast; zero if the last one was slow
-	penalty   time.Duration
+	relapses  int       // how often in a row it has turned slow again within penaltyResetAfter
 	ended     time.Time // when the topic or partition last stopped counting as slow
 }
 
@@ -42,13 +44,15 @@ func (h *isolation) start(now time.Time) {
 	if h.slow {
 		return
 	}
-	if h.penalty == 0 || now.Sub(h.ended) > penaltyResetAfter {
-		h.penalty = minPenalty
+	if h.ended.IsZero() || now.Sub(h.ended) > penaltyResetAfter {
+		h.relapses = 0
 	} else {
-		h.penalty = min(2*h.penalty, maxPenalty)
+		h.relapses++
 	}
 	h.slow = true
 }
+
+func (h *isolation) penalty() time.Duration { return wait.Backoff(minPenalty, maxPenalty, h.relapses) }
 
 // observe records whether a response was fast. It returns true if the topic or partition thereby stops counting as slow.
 func (h *isolation) observe(quick bool, now time.Time) bool {
@@ -58,7 +62,7 @@ func (h *isolation) observe(quick bool, now time.Time) bool {
 		h.fastSince = time.Time{}
 	case h.fastSince.IsZero():
 		h.fastSince = now
-	case now.Sub(h.fastSince) >= h.penalty:
+	case now.Sub(h.fastSince) >= h.penalty():
 		h.slow = false
 		h.ended = now
 		return true

@@ -252,10 +252,10 @@ func TestRepeatedlySlowPartitionIsIsolatedLonger(t *testing.T) {
 	require.True(t, h.observe(true, at(2*time.Second)))
 	require.False(t, h.slow)
 	h.start(at(3 * time.Second))
-	require.Equal(t, 2*minPenalty, h.penalty)
+	require.Equal(t, 2*minPenalty, h.penalty())
 	h.slow, h.ended = false, at(3*time.Second)
 	h.start(at(3*time.Second + penaltyResetAfter + 1))
-	require.Equal(t, minPenalty, h.penalty)
+	require.Equal(t, minPenalty, h.penalty())
 }
 
 func TestBrokerLatencyIsMedianOfRecentResponses(t *testing.T) {

@@ -29,7 +29,7 @@ func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send tx
 	limit, cancel := wait.WithTimeout(ctx, d.opts.Patience)
 	defer cancel()
 	var busy error // set if the last response said that the coordinator is busy
-	for backoff := minTxnBackoff; ; backoff = min(2*backoff, maxTxnBackoff) {
+	for tries := 0; ; tries++ {
 		var answer sarama.KError
 		reached, err := c.Do(limit, connection.RequestTimeout, func(b *sarama.Broker) (response any, err error) {
 			response, answer, err = send(b)
@@ -54,7 +54,7 @@ func (d *txnDriver) send(ctx context.Context, c *connection.Coordinator, send tx
 		default:
 			busy = nil
 		}
-		if !wait.Sleep(limit, backoff) {
+		if !wait.Sleep(limit, wait.Backoff(minTxnBackoff, maxTxnBackoff, tries)) {
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
 			}

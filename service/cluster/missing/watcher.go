@@ -26,9 +26,9 @@ type Watcher struct {
 	asked  chan []string
 
 	// Run's goroutine owns these.
-	near        map[string]string // by missing source
-	searchAt    time.Time
-	searchPause time.Duration
+	near     map[string]string // by missing source
+	searchAt time.Time
+	searches int
 
 	mu      sync.Mutex // guards answers
 	answers map[string]answer
@@ -114,8 +114,8 @@ func (w *Watcher) searchNearNames(ctx context.Context, cluster Cluster) {
 	if time.Now().Before(w.searchAt) {
 		return
 	}
-	w.searchPause = min(max(2*w.searchPause, absenceKept), longestSearchPause)
-	w.searchAt = time.Now().Add(w.searchPause)
+	w.searchAt = time.Now().Add(wait.Backoff(absenceKept, longestSearchPause, w.searches))
+	w.searches++
 	sources, err := Sources(ctx, cluster, w.config)
 	if err != nil {
 		return // The topics are reported without near names.

@@ -143,7 +143,7 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 	defer tick.Stop()
 	var carried <-chan time.Time
 	var unknown []string
-	for retry := carryRetry; ; {
+	for retries := 0; ; {
 		var topics []string
 		select {
 		case <-ctx.Done():
@@ -152,11 +152,12 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 			topics = r.inUse()
 		case <-r.missed:
 			topics = r.inUse()
-			retry = carryRetry
+			retries = 0
 		case <-carried:
 			topics = slices.DeleteFunc(r.inUse(), func(topic string) bool { return uncarried(topic) && !slices.Contains(unknown, topic) })
 		}
 		settings, failed := read(topics)
+		retry := wait.Backoff(carryRetry, carryRefresh, retries)
 		// A source with auto may lack DescribeConfigs for good, so it gets only the quick retries.
 		unknown = slices.DeleteFunc(r.store(topics, settings, failed), func(topic string) bool {
 			retried := carriesAuto(c, topic) && retry < carryRefresh
@@ -165,7 +166,7 @@ func (r *RetentionCache) follow(ctx context.Context, c *config.Config, read func
 		switch {
 		case len(unknown) > 0:
 			carried = time.After(retry)
-			retry = min(2*retry, carryRefresh)
+			retries++
 		case c.Carries():
 			carried = time.After(carryRefresh)
 		}

@@ -83,7 +83,7 @@ func (s *Service) Supervise(ctx, hurry context.Context) {
 // open opens the store and builds the service's components, retrying with backoff. It returns nil, nil if ctx
 // ends first.
 func (s *Service) open(ctx context.Context) (*components, error) {
-	for pause := minBackoff; ctx.Err() == nil; pause = min(2*pause, maxBackoff) {
+	for tries := 0; ctx.Err() == nil; tries++ {
 		c, err := newComponents(ctx, s.config, s.verify, s.FindRetries, s.log)
 		if err == nil {
 			s.failure.Store(nil)
@@ -93,7 +93,7 @@ func (s *Service) open(ctx context.Context) (*components, error) {
 			return nil, err
 		}
 		s.failure.Store(new(err.Error()))
-		wait.Sleep(ctx, pause)
+		wait.Sleep(ctx, wait.Backoff(minBackoff, maxBackoff, tries))
 	}
 	return nil, nil
 }

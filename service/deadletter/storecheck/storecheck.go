@@ -44,12 +44,13 @@ type Check struct {
 // cannot be read, the previous result is kept.
 func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (*status.View, error), log *zap.Logger) {
 	warned := false
-	for pause := minPause; wait.Sleep(ctx, pause); {
+	longest := maxPause
+	for checks := 0; wait.Sleep(ctx, wait.Backoff(minPause, longest, checks)); {
 		own := s.StoreID()
 		if own == "" {
 			continue
 		}
-		pause = min(2*pause, maxPause)
+		checks++
 		v, err := read(ctx)
 		if err != nil {
 			log.Debug("cannot compare the incident stores of the group", zap.Error(err))
@@ -65,8 +66,9 @@ func (c *Check) Run(ctx context.Context, s Service, read func(context.Context) (
 		}
 		found := compare(v, own)
 		c.found.Store(&found)
+		longest = maxPause
 		if len(found) > 0 {
-			pause = min(pause, degradedPause)
+			longest = degradedPause
 		}
 	}
 }
