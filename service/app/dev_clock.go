@@ -82,7 +82,7 @@ func (t *devClock) ready(a *App) {
 			if err != nil {
 				return deadletter.IngestStatus{State: deadletter.IngestFailing, Detail: err.Error()}
 			}
-			return backend.Browser.(deadletter.IngestChecker).CheckIngest(ctx)
+			return backend.CheckIngest(ctx)
 		}
 	}
 	t.driver = testclock.NewDriver(t.clock, system)

@@ -96,52 +96,23 @@ type Decision struct {
 	Topic string
 }
 
-var _ Browser = (*storeOperations)(nil)
-
-func browse[T any](d *storeOperations, ask func(Browser) (T, error)) (none T, _ error) {
-	if b, ok := d.store.(Browser); ok {
-		return ask(b)
-	}
-	return none, ErrNoStore
-}
-
-// Backlog implements Browser.
-func (d *storeOperations) Backlog(ctx context.Context) ([]Backlog, error) {
-	return browse(d, func(b Browser) ([]Backlog, error) { return b.Backlog(ctx) })
-}
-
 // GroupPage implements Browser. It masks sensitive values in each group's sample and pattern.
 func (d *storeOperations) GroupPage(ctx context.Context, q GroupQuery) (GroupPage, error) {
 	if q.Filter.HasContent() {
 		return GroupPage{}, errContentGroups
 	}
-	page, err := browse(d, func(b Browser) (GroupPage, error) { return b.GroupPage(ctx, q) })
+	page, err := d.store.GroupPage(ctx, q)
 	for n := range page.Groups {
 		maskGroup(d.mask, &page.Groups[n].Group)
 	}
 	return page, err
 }
 
-// Snapshot implements Browser.
-func (d *storeOperations) Snapshot(ctx context.Context) (string, error) {
-	return browse(d, func(b Browser) (string, error) { return b.Snapshot(ctx) })
-}
-
 // Outcomes implements Browser.
 func (d *storeOperations) Outcomes(ctx context.Context, p delay.Position, limit int) ([]Outcome, error) {
-	all, err := browse(d, func(b Browser) ([]Outcome, error) { return b.Outcomes(ctx, p, limit) })
+	all, err := d.store.Outcomes(ctx, p, limit)
 	for n := range all {
 		all[n].Replay = d.maskReplay(all[n].Replay)
 	}
 	return all, err
-}
-
-// ReplaysWith implements Browser.
-func (d *storeOperations) ReplaysWith(ctx context.Context, group GroupID, replays []string) ([]string, error) {
-	return browse(d, func(b Browser) ([]string, error) { return b.ReplaysWith(ctx, group, replays) })
-}
-
-// Decisions implements Browser.
-func (d *storeOperations) Decisions(ctx context.Context, group GroupID, offset, limit int) ([]Decision, error) {
-	return browse(d, func(b Browser) ([]Decision, error) { return b.Decisions(ctx, group, offset, limit) })
 }

@@ -83,6 +83,8 @@ type TopicFacts struct {
 // Producers opens the producer that replays a given dead-letter topic.
 type Producers interface {
 	Open(topic string) (Producer, error)
+	// KeptFor returns how long the brokers keep a checkpoint (offsets.retention.minutes), or 0 if they do not tell.
+	KeptFor(ctx context.Context) (time.Duration, error)
 }
 
 // Producer replays one dead-letter topic. One process at a time owns the topic.

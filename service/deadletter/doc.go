@@ -60,9 +60,9 @@
 //
 // The store refuses to resolve or discard an incident that a running replay has yet to send. If the
 // replay is stopped, it skips that incident instead. Only the process that owns a replay may stop it
-// ([SharedJournal]).
+// ([Journal.End]).
 //
 // A replay's goroutines last as long as the call. Other processes see its progress in the journal.
 // A record that fails again is linked to its replay by the replayed-from header, or by the position
-// that the replay wrote ([Tracer]).
+// that the replay wrote ([Journal.Wrote]).
 package deadletter

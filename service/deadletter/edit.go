@@ -52,18 +52,10 @@ type SealedEdit struct {
 	Patch []byte `json:"patch,omitempty"`
 }
 
-// EditJournal is an optional interface of a Journal. Without it, records cannot be edited before a replay. An implementation must
-// also store the operator's encrypted edit (Request.Sealed) and report it in Replay.Edits.
-type EditJournal interface {
-	// Edited stores the edits that the user's check script (Request.Precheck), which sees each record before it is replayed, made
-	// in one partition. It is called before the records are sent, with the records in offset order. It is idempotent.
-	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
-}
-
 // Draft holds the masked value and headers of a dead letter, for an operator to edit.
 type Draft = edit.Draft
 
-// Drafter is an optional interface of Operations. It supplies the content of the form in which an operator edits a dead letter.
+// Drafter supplies the content of the form in which an operator edits a dead letter.
 type Drafter interface {
 	// CanEdit reports whether editing is configured.
 	CanEdit() bool
@@ -85,7 +77,7 @@ func (r *Replayer) checkEdits() error {
 	if !r.opts.Edits {
 		return errEditsOff
 	}
-	if _, ok := r.journal.(EditJournal); !ok {
+	if !r.hasStore() {
 		return errEditStore
 	}
 	return nil

@@ -2,13 +2,6 @@ package deadletter
 
 import "context"
 
-// EditHistory is an optional interface of a Store, with which a plan says that it sends the original of an edited dead letter.
-type EditHistory interface {
-	// EditedBefore calls visit for each dead letter that a replay has edited. If a replay has more edits than Replay.Edits lists,
-	// it also visits the replay's other dead letters, as not certain.
-	EditedBefore(ctx context.Context, visit func(log Log, offset int64, certain bool)) error
-}
-
 const (
 	warnEdited      = "Records that were edited for an earlier replay, and are now sent as the original unless you edit them again"
 	warnMaybeEdited = "Records that an earlier precheck may have edited, and that are now sent as the original unless you edit them again"
@@ -16,8 +9,7 @@ const (
 
 // noteEarlierEdits warns of dead letters whose edit does not apply, because the store keeps none after its replay.
 func (v *review) noteEarlierEdits(ctx context.Context, store Store) error {
-	history, ok := store.(EditHistory)
-	if !ok || v.req.Sealed != nil {
+	if v.req.Sealed != nil {
 		return nil
 	}
 	type place struct {
@@ -31,7 +23,7 @@ func (v *review) noteEarlierEdits(ctx context.Context, store Store) error {
 		}
 	}
 	warnings := map[*reviewed]string{}
-	err := history.EditedBefore(ctx, func(log Log, offset int64, certain bool) {
+	err := store.EditedBefore(ctx, func(log Log, offset int64, certain bool) {
 		id, known := v.logIDs[log]
 		switch l := sent[place{id, offset}]; {
 		case !known || l == nil:

@@ -57,14 +57,12 @@ func (s IngestStatus) Warning() string {
 	return ""
 }
 
-// IngestChecker reports whether the incident store lags behind the topics. Operations that use a store implement it.
+// IngestChecker reports whether the incident store lags behind the topics.
 type IngestChecker interface {
 	// CheckIngest reports whether the store has every dead letter of the topics. It takes a few seconds at most. Call
 	// it before a query, to learn whether the result will be complete.
 	CheckIngest(ctx context.Context) IngestStatus
 }
-
-var _ IngestChecker = (*storeOperations)(nil)
 
 const (
 	// IngestCheckTimeout limits CheckIngest, so that queries to the store still work while the brokers are
@@ -83,12 +81,9 @@ const (
 func (d *storeOperations) CheckIngest(ctx context.Context) IngestStatus {
 	ctx, cancel := context.WithTimeout(ctx, IngestCheckTimeout)
 	defer cancel()
-	var leftOut []string
-	if catalog, ok := d.store.(Catalog); ok {
-		var err error
-		if leftOut, err = catalog.LeftOut(ctx); err != nil {
-			return IngestStatus{State: IngestUnknown, Detail: err.Error()}
-		}
+	leftOut, err := d.store.LeftOut(ctx)
+	if err != nil {
+		return IngestStatus{State: IngestUnknown, Detail: err.Error()}
 	}
 	status := d.compareWithTopics(ctx)
 	status.LeftOut = leftOut

@@ -25,30 +25,34 @@ func (e brokerError) Unwrap() error { return e.error }
 // process's HTTP API.
 type Operations interface {
 	Querier
+	IngestChecker
 	// Show reads a dead letter from its topic. A deleted record is not an error: DetailView.Gone reports it.
 	Show(ctx context.Context, p delay.Position) (DetailView, error)
+	// ShowEach passes the result of Show for each incident to take, in the same order. It may hold all their records in memory.
+	ShowEach(ctx context.Context, all []Incident, take func(DetailView) error) error
 	// Plan is a dry run of Replay.
 	Plan(ctx context.Context, r Request) (Plan, error)
 	// Replay sends the selected dead letters again, until all are sent or ctx ends. Cancelling ctx is a clean
 	// stop and not an error. Once the replay has an id, watch gets its status several times a second.
 	Replay(ctx context.Context, r Request, watch func(Replay)) (Replay, error)
-	// Resume continues a stopped replay.
-	Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error)
+	// Resume continues a stopped replay. again overrides a RepeatError: it also sends the dead letters that may have been sent
+	// before, but selects no further ones.
+	Resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error)
 	Replays(ctx context.Context, limit int) ([]Replay, error)
 	ReplayOf(ctx context.Context, id string) (Replay, error)
+	// Retries searches the retry topics for the records of a replay. It takes a few seconds at most.
+	Retries(ctx context.Context, r *Replay) Retries
 	Close() error
 }
 
-// BulkViewer is an optional interface of Operations that fetches many dead letters in one pass.
-type BulkViewer interface {
-	// ShowEach passes the result of Show for each incident to take, in the same order. It may hold all their records in memory.
-	ShowEach(ctx context.Context, all []Incident, take func(DetailView) error) error
+// StoreOperations are Operations with what only a process that has opened the store can do.
+type StoreOperations interface {
+	Operations
+	Browser
+	Drafter
 }
 
-// ErrNoBulk is returned by a BulkViewer that stands for Operations without that interface, such as an older server.
-var ErrNoBulk = errors.New("dead letters can be read only one at a time")
-
-// Streamer is an optional interface of Operations that passes on any number of dead letters in one pass and bounded memory.
+// Streamer passes on any number of dead letters in one pass and bounded memory. Of the Operations, only a scan implements it.
 type Streamer interface {
 	// Stream calls take for each matching dead letter, from one goroutine at a time. Each partition is in offset order. Unless
 	// records is set, only DetailView.Incident is filled in. An error from take ends the stream.

@@ -31,7 +31,7 @@ type Options struct {
 	MaxCandidates int64
 	// Progress, if not nil, is called while such a call reads them.
 	Progress func(Progress)
-	// FindRetries serves RetryCounter. It may be nil.
+	// FindRetries serves Operations.Retries. It may be nil.
 	FindRetries RetrySearch
 }
 
@@ -39,6 +39,7 @@ type Options struct {
 // checks of topics.
 type storeOperations struct {
 	Querier
+	Browser
 	store    Store
 	cluster  Cluster
 	replayer *Replayer
@@ -46,17 +47,10 @@ type storeOperations struct {
 	mask     *mask.Mask
 }
 
-var (
-	_ Operations   = (*storeOperations)(nil)
-	_ BulkViewer   = (*storeOperations)(nil)
-	_ AgainResumer = (*storeOperations)(nil)
-	_ Drafter      = (*storeOperations)(nil)
-)
-
 // NewOperations returns Operations on an incident store. Closing them closes the store and the cluster.
-func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) Operations {
+func NewOperations(o Options, s Store, c Cluster, log *zap.Logger) StoreOperations {
 	o.ReplayerOptions = o.withDefaults()
-	d := &storeOperations{Querier: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: mask.New(o.Mask)}
+	d := &storeOperations{Querier: s, Browser: s, store: s, cluster: c, replayer: NewReplayer(o.ReplayerOptions, s, c, log), opts: o, mask: mask.New(o.Mask)}
 	d.replayer.editor = edit.Editor{Mask: d.mask, Schemas: o.Schemas}
 	return d
 }
@@ -217,17 +211,8 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 }
 
 // Resume implements Operations.
-func (d *storeOperations) Resume(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
-	return d.resume(ctx, id, false, watch)
-}
-
-// ResumeAgain implements AgainResumer.
-func (d *storeOperations) ResumeAgain(ctx context.Context, id string, watch func(Replay)) (Replay, error) {
-	return d.resume(ctx, id, true, watch)
-}
-
-func (d *storeOperations) resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error) {
-	a, err := d.replayer.resume(ctx, id, again, func(a Replay) {
+func (d *storeOperations) Resume(ctx context.Context, id string, again bool, watch func(Replay)) (Replay, error) {
+	a, err := d.replayer.Resume(ctx, id, again, func(a Replay) {
 		if watch != nil {
 			watch(d.maskReplay(a))
 		}
@@ -280,7 +265,7 @@ type fetchedLetter struct {
 	gone   string
 }
 
-// ShowEach implements BulkViewer. Nearby offsets share a fetch.
+// ShowEach implements Operations. Nearby offsets share a fetch.
 func (d *storeOperations) ShowEach(ctx context.Context, all []Incident, take func(DetailView) error) error {
 	fetched := make([]fetchedLetter, len(all))
 	logs := map[Log]map[int64]*fetchedLetter{}
@@ -340,13 +325,6 @@ func (d *storeOperations) fetchPartition(ctx context.Context, log Log, offsets [
 // coverageTimeout limits the broker requests that check whether a queried topic exists and has been ingested.
 const coverageTimeout = 10 * time.Second
 
-// Catalog is an optional interface of a Store that lists the topics it has ingested.
-type Catalog interface {
-	ReadTopics(ctx context.Context) ([]string, error)
-	// LeftOut lists the topics that have open dead letters in the store, but are left out of its answers.
-	LeftOut(ctx context.Context) ([]string, error)
-}
-
 // uncoveredError says why a filter's topic cannot be queried, such as that it is not ingested. It matches ErrUnknown.
 type uncoveredError string
 
@@ -382,12 +360,11 @@ func (d *storeOperations) Change(ctx context.Context, c Change) (Changed, error)
 // checkTopics keeps a user from wrongly concluding that there are no dead letters. It fails if the filter names a topic that the
 // store has never read. If the query found nothing (empty is set), it also fails if the store lags behind one of those topics.
 func (d *storeOperations) checkTopics(ctx context.Context, f *Filter, empty bool) error {
-	catalog, ok := d.store.(Catalog)
-	if !ok || d.cluster.Chart == nil || f.Validate() != nil {
+	if d.cluster.Chart == nil || f.Validate() != nil {
 		return nil // An invalid filter is reported later, by the store's query.
 	}
 	empty = empty && f.Snapshot == "" // Ignore ingestion lag: Filter.Snapshot excludes unread dead letters anyway.
-	read, err := catalog.ReadTopics(ctx)
+	read, err := d.store.ReadTopics(ctx)
 	if err != nil {
 		return err
 	}

@@ -8,11 +8,6 @@ import (
 	"time"
 )
 
-// DatedJournal is an optional interface of a Journal that knows when it was created, and so from when on it knows all replays.
-type DatedJournal interface {
-	Inherited(ctx context.Context, id string) (Inherited, error)
-}
-
 // Inherited describes a replay's dead letters that were in Kafka before the journal, and that nobody has dealt with since.
 // Its times are zero if there is none, or if an older release created the journal.
 type Inherited struct {
@@ -24,14 +19,13 @@ type Inherited struct {
 // checkInherited fails if a lost store may have replayed some of the dead letters so long ago that Kafka has no checkpoint for
 // checkSameStore to find.
 func (j *replayJob) checkInherited(ctx context.Context) error {
-	journal, ok := j.journal.(DatedJournal)
 	accepted := j.req.Again || j.again || j.snapshot().Sent > 0
-	if !ok || accepted {
+	if accepted {
 		return nil
 	}
 	var found Inherited
 	err := j.retryStore(ctx, func(ctx context.Context) (err error) {
-		found, err = journal.Inherited(ctx, j.id)
+		found, err = j.journal.Inherited(ctx, j.id)
 		return err
 	})
 	if err != nil || found.Oldest.IsZero() {

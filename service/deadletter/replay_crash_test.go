@@ -190,7 +190,7 @@ func resumeLast(ctx context.Context, t *testing.T, w *replayEnv, p *Replayer) er
 	all, err := w.journal.of(&fakeProcess{}).Replays(ctx, 1)
 	require.NoError(t, err)
 	if len(all) > 0 && all[0].State != ReplayDone {
-		if _, err := p.Resume(ctx, all[0].ID, nil); err != nil {
+		if _, err := p.Resume(ctx, all[0].ID, false, nil); err != nil {
 			return fmt.Errorf("resume: %w", err)
 		}
 	}
@@ -204,7 +204,7 @@ func resumeForAMoment(ctx context.Context, t *testing.T, w *replayEnv, p *Replay
 	if len(all) > 0 {
 		stopped, stop := context.WithCancel(ctx)
 		stop()
-		_, _ = p.Resume(stopped, all[0].ID, nil)
+		_, _ = p.Resume(stopped, all[0].ID, false, nil)
 		time.Sleep(31 * time.Second) //nolint:forbidigo // it may not have got as far as to end it
 	}
 	return beginAnew(ctx, t, w, p)

@@ -111,9 +111,8 @@ func (l *loader) applyAnswer(ctx context.Context, at delay.Position, out *delay.
 // recordEdits stores a batch's edits in the replay's history. It runs before the batch is sent, so that a crash cannot leave
 // an edited record in Kafka without a history entry.
 func (l *loader) recordEdits(ctx context.Context, b *replayBatch) error {
-	journal, ok := l.journal.(EditJournal)
-	if !ok || len(b.edits) == 0 {
+	if len(b.edits) == 0 {
 		return nil
 	}
-	return l.retryStore(ctx, func(ctx context.Context) error { return journal.Edited(ctx, l.id, b.log, b.edits) })
+	return l.retryStore(ctx, func(ctx context.Context) error { return l.journal.Edited(ctx, l.id, b.log, b.edits) })
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio"
@@ -161,6 +162,8 @@ func (r refetchStream) Close()                        {}
 func (w *fakeCluster) Open(topic string) (Producer, error) {
 	return &fakeProducer{fakeCluster: w, topic: topic}, nil
 }
+
+func (w *fakeCluster) KeptFor(context.Context) (time.Duration, error) { return 0, nil }
 
 // fakeProducer is a fake transactional producer. Its first call of Own acquires the transactional id. Package dlqservice tests intents.
 type fakeProducer struct {

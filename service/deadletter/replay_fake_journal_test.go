@@ -177,6 +177,7 @@ func (p *journalClient) Resume(_ context.Context, id string) (a Replay, err erro
 		return a, err
 	}
 	r.State, r.alive = ReplayRunning, time.Now()
+	r.Resumes++
 	return r.Replay, nil
 }
 
@@ -258,9 +259,12 @@ func (m *fakeProcess) alive() error {
 	return nil
 }
 
-func (p *journalClient) End(_ context.Context, id string, s ReplayState, why string) (a Replay, err error) {
+func (p *journalClient) End(_ context.Context, id string, resumes int64, s ReplayState, why string) (a Replay, err error) {
 	err = p.write(id, func() error {
 		r := p.replays[id]
+		if r.State != ReplayRunning || r.Resumes != resumes {
+			return ErrReplaced
+		}
 		r.State, r.Why, r.Ended = s, why, time.Now()
 		a = r.Replay
 		return nil
@@ -286,4 +290,17 @@ func (p *journalClient) Replay(_ context.Context, id string) (Replay, error) {
 		return r.Replay, nil
 	}
 	return Replay{}, ErrUnknown
+}
+
+// Package dlqservice tests what depends on the remaining methods, on the real store.
+
+func (*journalClient) Merging(context.Context, string, int64, Log, int64, int64) error { return nil }
+func (*journalClient) Wrote(context.Context, string, Log, []Run) error                 { return nil }
+func (*journalClient) Edited(context.Context, string, Log, []EditedRecord) error       { return nil }
+func (*journalClient) Recovery(context.Context, string) (Recovery, error)              { return Recovery{}, nil }
+func (*journalClient) Reconciled(context.Context, string, int64, string, []Log) error  { return nil }
+func (*journalClient) SkipClosed(context.Context, string) error                        { return nil }
+func (*journalClient) Inherited(context.Context, string) (Inherited, error)            { return Inherited{}, nil }
+func (*journalClient) CheckProgress(context.Context, string, map[string][]Checkpoint) error {
+	return nil
 }

@@ -123,8 +123,8 @@ func (j *replayJob) recordWritten(ctx context.Context, b *replayBatch, positions
 		trace.add(positions[at], at, len(b.repeats[at]))
 	}
 	return j.retryStore(ctx, func(ctx context.Context) error {
-		if tracer, ok := j.tracer(); ok && len(trace.runs) > 0 {
-			if err := tracer.Wrote(ctx, j.id, b.log, trace.runs); err != nil {
+		if j.traces() && len(trace.runs) > 0 {
+			if err := j.journal.Wrote(ctx, j.id, b.log, trace.runs); err != nil {
 				return err
 			}
 		}
@@ -134,7 +134,7 @@ func (j *replayJob) recordWritten(ctx context.Context, b *replayBatch, positions
 
 // endIntent deletes the intent of a batch whose outcome the journal has. It keeps it for a journal that ends with its process.
 func (j *replayJob) endIntent(ctx context.Context, p Producer, m Checkpoint) error {
-	if _, volatile := j.journal.(*scanJournal); volatile {
+	if !j.hasStore() {
 		return nil
 	}
 	return j.retry(ctx, isRetriable, func(ctx context.Context) error { return p.EndIntent(ctx, m) })

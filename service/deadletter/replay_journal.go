@@ -35,6 +35,7 @@ type Share struct {
 //
 // A selected dead letter that the journal lists as neither sent nor skipped was certainly not sent if its replay is
 // stopped without Replay.MayRepeat. If the replay is running, only its checkpoints and its targets can tell.
+// Operators can resolve or discard it unless the replay is running, so a replay must send in no other state.
 type Journal interface {
 	// Begin creates a replay and stores which incidents it will send, leaving out those already replayed limit times.
 	// Stopped replays will skip the incidents that the new replay selects.
@@ -58,28 +59,35 @@ type Journal interface {
 	Written(ctx context.Context, id string, log Log, records, merged []int64) error
 	// Alive records a heartbeat.
 	Alive(ctx context.Context, id string) error
-	End(ctx context.Context, id string, s ReplayState, why string) (Replay, error)
+	// End records a replay's final state. resumes is the Replay.Resumes that the caller got from Begin or Resume: End returns
+	// ErrReplaced if another process has resumed or ended the replay since.
+	End(ctx context.Context, id string, resumes int64, s ReplayState, why string) (Replay, error)
 	// Replays lists replays, newest first.
 	Replays(ctx context.Context, limit int) ([]Replay, error)
 	Replay(ctx context.Context, id string) (Replay, error)
-}
 
-// SharedJournal is an optional interface of a Journal whose store also lets operators resolve and discard incidents. The store
-// refuses such changes to a replay's unsent incidents only while the replay is running, so a replay must send in no other state.
-type SharedJournal interface {
-	// EndOwned is like Journal.End, but returns ErrReplaced if another process has resumed or ended the replay in
-	// the meantime. resumes is the value of Replay.Resumes that the caller got when it began or resumed the replay.
-	EndOwned(ctx context.Context, id string, resumes int64, s ReplayState, why string) (Replay, error)
+	// Merging records how many dead letters the batch that starts at offset from will merge. They count in Replay.Merged once
+	// Sent passes that offset, also after a crash. resumes is as for End.
+	Merging(ctx context.Context, id string, resumes int64, log Log, from, count int64) error
+	// Wrote stores the offsets in the target topics at which a replay wrote the dead letters of a partition. By those, the store
+	// recognises a record that fails again, even if the consumer copies no headers. It is idempotent.
+	Wrote(ctx context.Context, id string, log Log, runs []Run) error
+	// Edited stores the edits that Request.Precheck made in a partition, in offset order, before they are sent. It is idempotent.
+	// Replay.Edits lists them, and Request.Sealed.
+	Edited(ctx context.Context, id string, log Log, records []EditedRecord) error
+
+	// Recovery describes a replay that the caller has just resumed.
+	Recovery(ctx context.Context, id string) (Recovery, error)
+	// Reconciled records that the journal has all that the checkpoints say. It sets Replay.MayRepeat, and the partitions
+	// from which Begin must not select this replay's unsent dead letters without Request.Again. resumes is as for End.
+	Reconciled(ctx context.Context, id string, resumes int64, mayRepeat string, inDoubt []Log) error
 	// SkipClosed makes a replay skip its unsent incidents that are no longer open, unless Request.Again is set. This
 	// repairs stored rows in which an incident is resolved or discarded, but still waits in its replay.
 	SkipClosed(ctx context.Context, id string) error
-}
-
-// MergeJournal is an optional interface of a Journal that keeps Replay.Merged.
-type MergeJournal interface {
-	// Merging records how many dead letters the batch that starts at offset from will merge. They count once Sent
-	// passes that offset, also after a crash. resumes is as for SharedJournal.EndOwned.
-	Merging(ctx context.Context, id string, resumes int64, log Log, from, count int64) error
+	// Inherited describes those of a replay's dead letters that are older than the journal.
+	Inherited(ctx context.Context, id string) (Inherited, error)
+	// CheckProgress applies the rule of Request.Checkpoints to a replay that has begun.
+	CheckProgress(ctx context.Context, id string, checkpoints map[string][]Checkpoint) error
 }
 
 // MaxRun is the most records in a Run, a range of consecutive offsets that a replay wrote.
@@ -91,14 +99,6 @@ type Run struct {
 	Sources []int64 // for each written record, the offset of its dead letter
 	At      time.Time
 	Repeats int // how many further dead letters were merged into these records
-}
-
-// Tracer is an optional interface of a Journal that remembers the offsets that a replay wrote. By those offsets,
-// the store recognises a replayed record that fails again, even if the consumer copies no headers.
-type Tracer interface {
-	// Wrote stores the offsets in the target topics at which a replay wrote its records. log is the dead-letter partition that
-	// the records came from. Wrote is idempotent.
-	Wrote(ctx context.Context, id string, log Log, runs []Run) error
 }
 
 // recorder writes a replay's progress to the journal. It works in the background, because the store is slower than
@@ -141,8 +141,8 @@ func (r *recorder) take() map[Log]sentRange {
 }
 
 func (r *recorder) record(ctx context.Context, log Log, u sentRange) error {
-	if tracer, ok := r.journal.(Tracer); ok && len(u.runs) > 0 {
-		if err := tracer.Wrote(ctx, r.id, log, u.runs); err != nil {
+	if len(u.runs) > 0 {
+		if err := r.journal.Wrote(ctx, r.id, log, u.runs); err != nil {
 			return err
 		}
 	}

@@ -57,7 +57,8 @@ type stalledProducer struct {
 	proceed chan struct{}
 }
 
-func (p stalledProducer) Open(string) (Producer, error) { return p, nil }
+func (p stalledProducer) Open(string) (Producer, error)                { return p, nil }
+func (stalledProducer) KeptFor(context.Context) (time.Duration, error) { return 0, nil }
 
 func (p stalledProducer) Send(ctx context.Context, records []delay.Outgoing, m Checkpoint) error {
 	<-p.proceed

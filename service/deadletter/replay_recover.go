@@ -12,7 +12,7 @@ import (
 
 // RepeatError refuses to send dead letters that may have been sent before. It matches ErrRequest.
 type RepeatError struct {
-	Replay string // the stopped replay that sends them if it is resumed with AgainResumer
+	Replay string // the stopped replay that sends them if it is resumed with again set
 	Cause  string
 }
 
@@ -24,34 +24,12 @@ func (e *RepeatError) Error() string {
 // Is makes errors.Is match ErrRequest.
 func (*RepeatError) Is(target error) bool { return target == ErrRequest }
 
-// AgainResumer is an optional interface of Operations that overrides a RepeatError.
-type AgainResumer interface {
-	// ResumeAgain is like Resume, but also sends the dead letters that may have been sent before. It selects no further ones.
-	ResumeAgain(ctx context.Context, id string, watch func(Replay)) (Replay, error)
-}
-
-// RecoveryJournal is an optional interface of a Journal that can outlive a replay's checkpoints in Kafka.
-type RecoveryJournal interface {
-	// Recovery describes a replay that the caller has just resumed.
-	Recovery(ctx context.Context, id string) (Recovery, error)
-	// Reconciled records that the journal has all that the checkpoints say. It sets Replay.MayRepeat, and the partitions
-	// from which Begin must not select this replay's unsent dead letters without Request.Again. resumes is as for
-	// SharedJournal.EndOwned.
-	Reconciled(ctx context.Context, id string, resumes int64, mayRepeat string, inDoubt []Log) error
-}
-
 // Recovery is what a journal knows about the checkpoints that a replay should have.
 type Recovery struct {
 	Crashed  bool          // Kafka may have records that the journal lists as unsent
 	Age      time.Duration // the checkpoints of such records are no older than this
 	Recorded []Log         // the partitions that are known to have had a checkpoint
 	InDoubt  []Log         // as last passed to Reconciled
-}
-
-// CheckpointRetention is an optional interface of Producers.
-type CheckpointRetention interface {
-	// KeptFor returns the brokers' offsets.retention.minutes, or 0 if they do not tell it.
-	KeptFor(ctx context.Context) (time.Duration, error)
 }
 
 // Kafka's default and minimum of offsets.retention.minutes.
@@ -142,13 +120,12 @@ func (j *replayJob) recordCheckpoint(ctx context.Context, p Producer, log *Log, 
 
 // findInDoubt returns the shares of which a crashed process may have sent more than the journal and the checkpoints say.
 func (j *replayJob) findInDoubt(ctx context.Context, shares []Share, found foundCheckpoints) (inDoubt []Share, err error) {
-	journal, ok := j.journal.(RecoveryJournal)
-	if !ok || j.again {
+	if j.again || !j.hasStore() { // A replay without a store always has Request.Again.
 		return nil, nil
 	}
 	var r Recovery
 	err = j.retryStore(ctx, func(ctx context.Context) (err error) {
-		r, err = journal.Recovery(ctx, j.id)
+		r, err = j.journal.Recovery(ctx, j.id)
 		return err
 	})
 	if err != nil {
@@ -197,13 +174,9 @@ func (j *replayJob) mayHaveExpired(ctx context.Context, age time.Duration, other
 
 // keptFor returns how long the brokers keep a checkpoint, or 0 if they do not tell.
 func (j *replayJob) keptFor(ctx context.Context) (time.Duration, error) {
-	brokers, ok := j.cluster.Outlets.(CheckpointRetention)
-	if !ok {
-		return 0, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, j.opts.Patience)
 	defer cancel()
-	keptFor, err := brokers.KeptFor(ctx)
+	keptFor, err := j.cluster.Outlets.KeptFor(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("read the brokers' offsets.retention.minutes: %w", brokerError{err})
 	}
@@ -225,15 +198,11 @@ func (j *replayJob) lostProgress(inDoubt []Share, gaps map[Log]string) string {
 }
 
 func (j *replayJob) recordReconciled(ctx context.Context, mayRepeat string, inDoubt []Share) error {
-	journal, ok := j.journal.(RecoveryJournal)
-	if !ok {
-		return nil
-	}
 	var logs []Log
 	for _, s := range inDoubt {
 		logs = append(logs, s.Log)
 	}
-	return j.retryStore(ctx, func(ctx context.Context) error { return journal.Reconciled(ctx, j.id, j.resumes, mayRepeat, logs) })
+	return j.retryStore(ctx, func(ctx context.Context) error { return j.journal.Reconciled(ctx, j.id, j.resumes, mayRepeat, logs) })
 }
 
 // checkSameStore fails if Kafka has the committed progress of a replay that this incident store does not know. The

@@ -7,20 +7,10 @@ import (
 	"slices"
 )
 
-// progressChecker is an optional interface of a Journal that can lose writes, by a restore or a failover.
-type progressChecker interface {
-	// CheckProgress applies the rule of Request.Checkpoints to a replay that has begun.
-	CheckProgress(ctx context.Context, id string, checkpoints map[string][]Checkpoint) error
-}
-
 // checkProgress keeps a replay from overwriting the checkpoint of another one whose progress the journal has lost.
 func (j *replayJob) checkProgress(ctx context.Context, topic string, checkpoints []Checkpoint) error {
-	journal, ok := j.journal.(progressChecker)
-	if !ok {
-		return nil
-	}
 	return j.retryStore(ctx, func(ctx context.Context) error {
-		return journal.CheckProgress(ctx, j.id, map[string][]Checkpoint{topic: checkpoints})
+		return j.journal.CheckProgress(ctx, j.id, map[string][]Checkpoint{topic: checkpoints})
 	})
 }
 

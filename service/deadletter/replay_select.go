@@ -7,25 +7,13 @@ import (
 	"time"
 )
 
-// Selector is an optional interface of a Store that shows a plan the incidents of a replay. Such a store also leaves
-// Request.Deleted out of its Bundles and its replays.
-type Selector interface {
-	// Stored returns the range of offsets of each partition that has incidents.
-	Stored(ctx context.Context) ([]Extent, error)
-	// Select calls visit for the incidents that Journal.Begin would select, at most the given number. With Request.Max they come in
-	// the order of selection. An incident is valid only during the call, and has only its position, time, size, key, reason,
-	// detail, origin, previous position, route, target group and replay count.
-	Select(ctx context.Context, r Request, limit int32, most int64, visit func(*Incident)) error
-}
-
 // planKept plans a replay without the dead letters that Kafka has deleted, and sets r.Deleted. The parameter all includes those.
 func (d *storeOperations) planKept(ctx context.Context, r *Request, all []Bundle) (Plan, error) {
-	selector, ok := d.store.(Selector)
 	matching := planOf(d.opts.Layouts, *r, all)
-	if !ok || matching.Total == 0 {
+	if matching.Total == 0 {
 		return d.opts.plan(ctx, d.cluster, *r, all)
 	}
-	stored, err := selector.Stored(ctx)
+	stored, err := d.store.Stored(ctx)
 	if err != nil {
 		return Plan{}, fmt.Errorf("plan a replay: %w", err)
 	}
@@ -101,8 +89,7 @@ const repeatWindow = 24 * time.Hour
 
 // review adds to a plan the warnings that need a look at each incident.
 func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error {
-	selector, ok := d.store.(Selector)
-	if !ok || p.Total == 0 {
+	if p.Total == 0 {
 		return nil
 	}
 	v := newReview(&d.opts, r)
@@ -111,7 +98,7 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 		r.Max = p.candidates() // Read on in the order of selection, to see what the limit leaves out.
 	}
 	oldest := d.opts.Now()
-	err := selector.Select(ctx, r, d.opts.Limit, maxReviewed+1, func(i *Incident) {
+	err := d.store.Select(ctx, r, d.opts.Limit, maxReviewed+1, func(i *Incident) {
 		v.add(i, nil, thisReplay)
 		if i.Died.Before(oldest) {
 			oldest = i.Died
@@ -122,7 +109,7 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 		sent := Request{Filter: r.Filter, Again: true, Force: true}
 		sent.Filter.States = []State{Replayed}
 		sent.Filter.Since = oldest.Add(-repeatWindow)
-		err = selector.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, nil, earlierReplay) })
+		err = d.store.Select(ctx, sent, d.opts.Limit, int64(maxReviewed+1-len(v.letters)), func(i *Incident) { v.add(i, nil, earlierReplay) })
 	}
 	if err == nil {
 		err = v.noteEarlierEdits(ctx, d.store)

@@ -49,7 +49,7 @@ func TestStoppedReplayResumes(t *testing.T) {
 		require.Equal(t, half.Selected, half.Sent+half.Left)
 		require.InDelta(t, 10, half.Sent, 2)
 
-		rest, err := p.Resume(t.Context(), half.ID, nil)
+		rest, err := p.Resume(t.Context(), half.ID, false, nil)
 		require.NoError(t, err)
 		require.Equal(t, ReplayDone, rest.State)
 		w.requireOnce(t)
@@ -194,7 +194,7 @@ func TestReplayStopsOnPersistentSendError(t *testing.T) {
 		require.Equal(t, ReplayStopped, a.State)
 		require.Contains(t, a.Why, "the brokers reject the records")
 		w.brokers.fail = nil
-		_, err = p.Resume(t.Context(), a.ID, nil)
+		_, err = p.Resume(t.Context(), a.ID, false, nil)
 		require.NoError(t, err)
 		w.requireOnce(t)
 	})
@@ -345,11 +345,11 @@ func TestExpiredReplayIsNotTakenForAnotherStores(t *testing.T) {
 // slowEnd is a journal whose store takes 20 s to end a replay, as it may while many dead letters arrive.
 type slowEnd struct{ Journal }
 
-func (j slowEnd) End(ctx context.Context, id string, s ReplayState, why string) (Replay, error) {
+func (j slowEnd) End(ctx context.Context, id string, resumes int64, s ReplayState, why string) (Replay, error) {
 	if !wait.Sleep(ctx, 20*time.Second) {
 		return Replay{}, ctx.Err()
 	}
-	return j.Journal.End(ctx, id, s, why)
+	return j.Journal.End(ctx, id, resumes, s, why)
 }
 
 func TestReplayEndsAsDoneEvenIfIncidentStoreIsSlow(t *testing.T) {

@@ -18,6 +18,8 @@ const throttlePoll = 20 * time.Millisecond
 type Controls interface {
 	// Read returns the current pauses and rate limits, for the dry run of a replay.
 	Read(ctx context.Context) (TargetRules, error)
+	// Unread returns a warning for each target topic that no consumer group reads, and for each lookup that failed.
+	Unread(ctx context.Context, targets []string) []string
 	// Throttle returns a new Throttle for one replay. The caller must close it.
 	Throttle() Throttle
 }

@@ -22,6 +22,7 @@ type fakeControls struct {
 
 func (c *fakeControls) Read(context.Context) (TargetRules, error) { return c, nil }
 func (c *fakeControls) Current() TargetRules                      { return c }
+func (c *fakeControls) Unread(context.Context, []string) []string { return nil }
 func (c *fakeControls) Close()                                    { c.open-- }
 
 func (c *fakeControls) Throttle() Throttle {
@@ -143,10 +144,10 @@ func TestPausedTargetStopsReplay(t *testing.T) {
 			require.Equal(t, "a is paused", r.Why)
 			require.EqualValues(t, 4, r.Sent)
 			require.Len(t, w.brokers.values("a"), 4)
-			r, err = p.Resume(t.Context(), r.ID, nil)
+			r, err = p.Resume(t.Context(), r.ID, false, nil)
 		}
 		c.paused.Store(false)
-		r, err = p.Resume(t.Context(), r.ID, nil)
+		r, err = p.Resume(t.Context(), r.ID, false, nil)
 		require.NoError(t, err)
 		require.Equal(t, ReplayDone, r.State)
 		w.requireOnce(t)

@@ -28,12 +28,6 @@ type Retries struct {
 	NotChecked string `json:"not_checked,omitempty"`
 }
 
-// RetryCounter is an optional interface of Operations.
-type RetryCounter interface {
-	// Retries searches the retry topics for the records of a replay. It takes a few seconds at most.
-	Retries(ctx context.Context, r *Replay) Retries
-}
-
 // ReplayedRecord identifies one sending of a dead letter, as the headers of the record and of its retries do.
 type ReplayedRecord struct {
 	From delay.Position
@@ -50,15 +44,7 @@ type WaitingRetries struct {
 // RetrySearch finds the waiting retries of the records that were replayed at or after since. It fails if it cannot see them all.
 type RetrySearch func(ctx context.Context, since time.Time) (WaitingRetries, error)
 
-// SentFilter is an optional interface of a Store.
-type SentFilter interface {
-	// SentAndAlive returns those of the records that a replay has sent, and that are not known to be dead-lettered again.
-	SentAndAlive(ctx context.Context, id string, records []ReplayedRecord) ([]ReplayedRecord, error)
-}
-
-var _ RetryCounter = (*storeOperations)(nil)
-
-// Retries implements RetryCounter.
+// Retries implements Operations.
 func (d *storeOperations) Retries(ctx context.Context, r *Replay) Retries {
 	counts, err := d.countRetries(ctx, r)
 	if err != nil {
@@ -68,8 +54,7 @@ func (d *storeOperations) Retries(ctx context.Context, r *Replay) Retries {
 }
 
 func (d *storeOperations) countRetries(ctx context.Context, r *Replay) (Retries, error) {
-	store, ok := d.store.(SentFilter)
-	if !ok || d.opts.FindRetries == nil {
+	if d.opts.FindRetries == nil {
 		return Retries{}, errors.New("this process does not read the retry topics")
 	}
 	ctx, cancel := context.WithTimeout(ctx, retriesTimeout)
@@ -77,7 +62,7 @@ func (d *storeOperations) countRetries(ctx context.Context, r *Replay) (Retries,
 	waiting, err := d.opts.FindRetries(ctx, r.Began)
 	var own []ReplayedRecord
 	if err == nil {
-		own, err = store.SentAndAlive(ctx, r.ID, slices.Collect(maps.Keys(waiting.Failed)))
+		own, err = d.store.SentAndAlive(ctx, r.ID, slices.Collect(maps.Keys(waiting.Failed)))
 	}
 	if err != nil && ctx.Err() != nil && !errors.Is(err, ErrSearchBusy) {
 		return Retries{}, fmt.Errorf("the search of the retry topics took more than %v", retriesTimeout)

@@ -11,10 +11,7 @@ import (
 
 func TestSlowSearchOfRetryTopicsEndsAsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &storeOperations{store: struct {
-			Store
-			SentFilter
-		}{}}
+		d := &storeOperations{}
 		d.opts.FindRetries = func(ctx context.Context, _ time.Time) (WaitingRetries, error) {
 			<-ctx.Done()
 			return WaitingRetries{}, ctx.Err()

@@ -48,7 +48,7 @@ type Progress struct {
 // defaultScanTimeout is the default of ScanOptions.Patience. It is well above the time of a leader election.
 const defaultScanTimeout = 15 * time.Second
 
-// Scanner implements Operations without a store: every query reads the topics, and every incident is open.
+// Scanner implements the queries of Operations without a store: every query reads the topics, and every incident is open.
 // Methods that need a store return ErrNoStore. It is safe for concurrent use.
 type Scanner struct {
 	opts   ScanOptions
@@ -146,8 +146,6 @@ func scannable(f *Filter) error {
 	return nil
 }
 
-var _ Operations = (*Scanner)(nil)
-
 // Get implements Querier.
 func (s *Scanner) Get(ctx context.Context, p delay.Position) (Incident, error) {
 	var found Incident
@@ -206,21 +204,6 @@ func (s *Scanner) Silence(context.Context, []GroupID, time.Time, string, string)
 	return fmt.Errorf("silence groups: %w", ErrNoStore)
 }
 
-// Plan implements Operations.
-func (s *Scanner) Plan(context.Context, Request) (Plan, error) {
-	return Plan{}, fmt.Errorf("plan a replay: %w", ErrNoStore)
-}
-
-// Replay implements Operations.
-func (s *Scanner) Replay(context.Context, Request, func(Replay)) (Replay, error) {
-	return Replay{}, fmt.Errorf("replay: %w", ErrNoStore)
-}
-
-// Resume implements Operations.
-func (s *Scanner) Resume(context.Context, string, func(Replay)) (Replay, error) {
-	return Replay{}, fmt.Errorf("resume a replay: %w", ErrNoStore)
-}
-
 // Replays implements Operations.
 func (s *Scanner) Replays(context.Context, int) ([]Replay, error) {
 	return nil, fmt.Errorf("list replays: %w", ErrNoStore)
@@ -230,6 +213,3 @@ func (s *Scanner) Replays(context.Context, int) ([]Replay, error) {
 func (s *Scanner) ReplayOf(context.Context, string) (Replay, error) {
 	return Replay{}, fmt.Errorf("look up a replay: %w", ErrNoStore)
 }
-
-// Close implements Operations.
-func (s *Scanner) Close() error { return nil }

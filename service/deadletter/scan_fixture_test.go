@@ -37,6 +37,8 @@ func (d *fixedTopics) Topics(context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(d.logs)), nil
 }
 
+func (d *fixedTopics) CheckVisible(context.Context, []string, []string) error { return nil }
+
 func (d *fixedTopics) Extents(_ context.Context, topics []string, since time.Time) ([]Extent, error) {
 	d.since = since
 	var extents []Extent

@@ -35,21 +35,13 @@ type OffsetLister interface {
 	// since to the current end. A zero since means the log start. The error for a missing topic wraps
 	// ErrUnknown.
 	Extents(ctx context.Context, topics []string, since time.Time) ([]Extent, error)
-}
-
-// VisibilityChecker is an optional interface of an OffsetLister whose Topics leaves out what the ACLs hide.
-type VisibilityChecker interface {
 	// CheckVisible returns an error if listed, a result of Topics, lacks selected topics because of an ACL. selected has names and
 	// patterns. If it is empty, all dead-letter topics are meant.
 	CheckVisible(ctx context.Context, selected, listed []string) error
 }
 
 func checkVisible(ctx context.Context, lister OffsetLister, selected, listed []string) error {
-	checker, ok := lister.(VisibilityChecker)
-	if !ok {
-		return nil
-	}
-	if err := checker.CheckVisible(ctx, selected, listed); err != nil {
+	if err := lister.CheckVisible(ctx, selected, listed); err != nil {
 		return fmt.Errorf("cannot look at the dead-letter topics: %w", err)
 	}
 	return nil

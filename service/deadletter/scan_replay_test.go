@@ -110,7 +110,7 @@ func TestReplayWithoutDatabaseIsRefusedWithoutAgainFlag(t *testing.T) {
 		_, err := d.Replay(t.Context(), Request{}, nil)
 		require.ErrorIs(t, err, ErrRequest)
 		require.ErrorContains(t, err, "--again")
-		_, err = d.Resume(t.Context(), "x", nil)
+		_, err = d.Resume(t.Context(), "x", false, nil)
 		require.ErrorIs(t, err, ErrNoStore)
 		plan, err := d.Plan(t.Context(), Request{Filter: Filter{Topics: []string{"a-dlq"}}})
 		require.NoError(t, err)

@@ -166,18 +166,12 @@ type Bundle struct {
 	RouteUnknown bool // the stored rows have no Route
 }
 
-// Bundler counts the incidents that match a replay request's filter, for a dry run. The counts include the incidents that the
-// replay would leave out: those that are not open or have reached the replay limit.
-type Bundler interface {
-	Bundles(ctx context.Context, r Request, limit int32) ([]Bundle, error)
-}
-
 // Store is the complete interface of an incident store.
 type Store interface {
 	IngestStore
 	Querier
 	Journal
-	Bundler
+	Browser
 	GaugeSource
 	// NextOfAll returns the read position of each partition, as IngestStore.Next does.
 	NextOfAll(ctx context.Context, logs []Log) ([]int64, error)
@@ -187,5 +181,23 @@ type Store interface {
 	// ListMatching is like Querier.List, but lists only the matches. It calls match with further candidates until the page is
 	// full. All offsets are in ascending order.
 	ListMatching(ctx context.Context, f Filter, o Order, match func(candidates map[Log][]int64) (matches, unreadable map[Log][]int64, err error)) (Listing, error)
+	// ReadTopics lists the topics that the store has ingested.
+	ReadTopics(ctx context.Context) ([]string, error)
+	// LeftOut lists the topics that have open dead letters in the store, but are left out of its answers.
+	LeftOut(ctx context.Context) ([]string, error)
+	// Stored returns the range of offsets of each partition that has incidents.
+	Stored(ctx context.Context) ([]Extent, error)
+	// Bundles counts the incidents that match a replay request's filter and are not in Request.Deleted, for a dry run. The counts
+	// include the incidents that the replay would leave out: those that are not open or have reached the replay limit.
+	Bundles(ctx context.Context, r Request, limit int32) ([]Bundle, error)
+	// Select calls visit for the incidents that Journal.Begin would select, at most the given number. With Request.Max they come in
+	// the order of selection. An incident is valid only during the call, and has only its position, time, size, key, reason,
+	// detail, origin, previous position, route, target group and replay count.
+	Select(ctx context.Context, r Request, limit int32, most int64, visit func(*Incident)) error
+	// EditedBefore calls visit for each dead letter that a replay has edited. If a replay has more edits than Replay.Edits lists,
+	// it also visits the replay's other dead letters, as not certain.
+	EditedBefore(ctx context.Context, visit func(log Log, offset int64, certain bool)) error
+	// SentAndAlive returns those of the records that a replay has sent, and that are not known to be dead-lettered again.
+	SentAndAlive(ctx context.Context, id string, records []ReplayedRecord) ([]ReplayedRecord, error)
 	Close() error
 }

@@ -3,9 +3,6 @@ package cases
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
@@ -29,18 +26,6 @@ func TestExportThroughServerReadsNoBatchForEachRecord(t *testing.T) {
 	fetched()
 	require.Equal(t, want, d.export("--records", "--server", server.String()))
 	require.Less(t, float64(fetched())/(n*size), 4.0, "bytes read / size of the topic")
-
-	// This stands for a server of release 1.0.0, which lacks the route.
-	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/records") {
-			http.NotFound(w, r)
-			return
-		}
-		proxy.ServeHTTP(w, r)
-	}))
-	defer older.Close()
-	require.Equal(t, want[:3], d.export("--records", "--limit", "3", "--server", older.URL))
 }
 
 func TestPendingExportReadsEachRecordAboutTwice(t *testing.T) {

@@ -33,7 +33,7 @@ type backendFlags struct {
 	changes      bool          // the command changes the state of dead letters, without replaying them
 	mayScan      bool          // the command may scan without --scan
 	stderr       func() io.Writer
-	ingest       deadletter.IngestStatus // whether the store has caught up with the topics; not set for --scan
+	ingest       deadletter.IngestStatus // whether the store has caught up with the topics
 	hasStore     bool                    // the configuration has a store or a server, even if --scan ignores it
 	unreadable   int64                   // the dead letters that a filter by content could not search; "with" warns of them at the end
 	miss         string                  // why a filter by content found nothing; it is printed with the warnings of a scan
@@ -87,8 +87,8 @@ func (d *backendFlags) open(ctx context.Context) (deadletter.Operations, error) 
 	if errors.Is(err, admin.ErrAddress) {
 		return nil, command.Usagef("--server: %w", err)
 	}
-	if store, ok := backend.(deadletter.IngestChecker); ok && err == nil {
-		d.ingest = store.CheckIngest(ctx)
+	if err == nil {
+		d.ingest = backend.CheckIngest(ctx)
 	}
 	return backend, err
 }

@@ -2,8 +2,6 @@ package dlq
 
 import (
 	"context"
-	"errors"
-	"sync"
 
 	"delay-scheduler/service/deadletter"
 )
@@ -14,8 +12,6 @@ const (
 	windowBytes = 64 << 20
 	// incidentBytes is the memory of an incident in a window, without its strings and its record.
 	incidentBytes = 600
-	// detailConcurrency limits how many records are read in parallel if the source of dead letters cannot read in batches.
-	detailConcurrency = 16
 )
 
 // eachLetter passes the matching dead letters to take, until that fails. limit, unless it is 0, is how many are needed. Unless records
@@ -24,23 +20,12 @@ func (d *backendFlags) eachLetter(ctx context.Context, backend deadletter.Operat
 	if scan, ok := backend.(deadletter.Streamer); ok {
 		return scan.Stream(ctx, f, records, take)
 	}
-	if store, ok := backend.(deadletter.BulkViewer); ok && records {
+	if records {
 		return d.eachWindow(ctx, backend, f, limit, func(window []deadletter.Incident) error {
-			taken := 0 // Behind a load balancer, a later request may reach an older server.
-			err := store.ShowEach(ctx, window, func(e deadletter.DetailView) error {
-				taken++
-				return take(e)
-			})
-			if errors.Is(err, deadletter.ErrNoBulk) {
-				return eachDetail(ctx, backend, window[taken:], take)
-			}
-			return err
+			return backend.ShowEach(ctx, window, take)
 		})
 	}
 	return d.eachPage(ctx, backend, f, limit, func(page deadletter.Listing) error {
-		if records {
-			return eachDetail(ctx, backend, page.Incidents, take)
-		}
 		for i := range page.Incidents {
 			if err := take(deadletter.DetailView{Incident: page.Incidents[i]}); err != nil {
 				return err
@@ -73,38 +58,4 @@ func (d *backendFlags) eachWindow(ctx context.Context, backend deadletter.Operat
 		return err
 	}
 	return do(window)
-}
-
-// eachDetail reads the record of each dead letter from a backend without batch reads, and passes the results to the callback in
-// order. It reads several records in parallel, and waits for all reads before it returns.
-func eachDetail(ctx context.Context, backend deadletter.Operations, all []deadletter.Incident, do func(deadletter.DetailView) error) error {
-	type result struct {
-		detail deadletter.DetailView
-		err    error
-	}
-	ctx, stop := context.WithCancel(ctx)
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	defer stop()
-	var inFlight []chan result
-	for next := 0; next < len(all) || len(inFlight) > 0; {
-		for ; next < len(all) && len(inFlight) < detailConcurrency; next++ {
-			at := all[next].Position
-			to := make(chan result, 1)
-			inFlight = append(inFlight, to)
-			reading.Go(func() {
-				e, err := backend.Show(ctx, at)
-				to <- result{e, err}
-			})
-		}
-		first := <-inFlight[0]
-		inFlight = inFlight[1:]
-		if first.err != nil {
-			return first.err
-		}
-		if err := do(first.detail); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -91,6 +91,27 @@ func (d *fakeBackend) Show(context.Context, delay.Position) (deadletter.DetailVi
 	return d.detail, d.err
 }
 
+func (d *fakeBackend) ShowEach(ctx context.Context, all []deadletter.Incident, take func(deadletter.DetailView) error) error {
+	for _, i := range all {
+		shown, err := d.Show(ctx, i.Position)
+		if err == nil {
+			err = take(shown)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *fakeBackend) CheckIngest(context.Context) deadletter.IngestStatus {
+	return deadletter.IngestStatus{State: deadletter.IngestCurrent}
+}
+
+func (d *fakeBackend) Retries(context.Context, *deadletter.Replay) deadletter.Retries {
+	return deadletter.Retries{}
+}
+
 func (d *fakeBackend) Plan(_ context.Context, r deadletter.Request) (deadletter.Plan, error) {
 	d.request = r
 	return d.plan, d.err
@@ -101,7 +122,7 @@ func (d *fakeBackend) Replay(ctx context.Context, r deadletter.Request, watch fu
 	return d.run(ctx, watch)
 }
 
-func (d *fakeBackend) Resume(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (d *fakeBackend) Resume(ctx context.Context, id string, _ bool, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	d.resumed = id
 	return d.run(ctx, watch)
 }

@@ -20,7 +20,6 @@ import (
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/deadletter"
-	"delay-scheduler/service/deadletter/dlqops"
 )
 
 type replayFlags struct {
@@ -179,7 +178,7 @@ func (f *replayFlags) replay(ctx, abort context.Context, c *cobra.Command, backe
 	}
 	if f.resume != "" {
 		begin = func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-			return dlqops.Resume(ctx, backend, f.resume, f.again, watch)
+			return backend.Resume(ctx, f.resume, f.again, watch)
 		}
 		if err := f.confirmResume(ctx, c, backend); err != nil {
 			return err

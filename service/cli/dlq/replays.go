@@ -152,9 +152,7 @@ It searches the retry topics for up to 5 seconds, and says so if it could not ch
 			if err != nil {
 				return err
 			}
-			if counter, ok := backend.(deadletter.RetryCounter); ok {
-				r.Retries = new(counter.Retries(ctx, &r))
-			}
+			r.Retries = new(backend.Retries(ctx, &r))
 			if err := ctx.Err(); err != nil {
 				return err
 			}

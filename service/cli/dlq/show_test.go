@@ -1,17 +1,14 @@
 package dlq
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
@@ -192,57 +189,4 @@ func TestExportWritesJSONLines(t *testing.T) {
 	require.Equal(t, 2, strings.Count(string(written), "\n"))
 	require.Contains(t, string(written), `{"position":"payments-dlq/0/2",`)
 	require.Contains(t, testcli.RequireOK(t, dlq(t, d, "export", "--records")).Stdout, `"text":"hello"`)
-}
-
-// slowBackend delays each Show by a time that depends on the offset, so that parallel calls finish out of order.
-type slowBackend struct {
-	fakeBackend
-	broken int64
-
-	mu             sync.Mutex
-	inFlight, peak int
-}
-
-func (d *slowBackend) reading(n int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.inFlight += n
-	d.peak = max(d.peak, d.inFlight)
-}
-
-func (d *slowBackend) Show(ctx context.Context, p delay.Position) (deadletter.DetailView, error) {
-	d.reading(1)
-	defer d.reading(-1)
-	select {
-	case <-time.After(time.Duration(p.Offset%7) * time.Millisecond):
-	case <-ctx.Done():
-		return deadletter.DetailView{}, ctx.Err()
-	}
-	if p.Offset == d.broken {
-		return deadletter.DetailView{}, deadletter.ErrBrokers
-	}
-	return deadletter.DetailView{Incident: deadletter.Incident{Position: p}}, nil
-}
-
-func TestExportKeepsOrderWhenReadingInParallel(t *testing.T) {
-	var all []deadletter.Incident
-	for i := range int64(100) {
-		all = append(all, anIncident(i, time.Minute))
-	}
-	d := &slowBackend{broken: -1}
-	var got []int64
-	take := func(e deadletter.DetailView) error {
-		got = append(got, e.Incident.Position.Offset)
-		return nil
-	}
-	require.NoError(t, eachDetail(t.Context(), d, all, take))
-	require.Len(t, got, 100)
-	require.IsIncreasing(t, got)
-	require.Greater(t, d.peak, 1)
-	require.LessOrEqual(t, d.peak, detailConcurrency)
-
-	got, d.broken = nil, 50
-	require.ErrorIs(t, eachDetail(t.Context(), d, all, take), deadletter.ErrBrokers)
-	require.Len(t, got, 50)
-	require.Zero(t, d.inFlight, "nothing is read after the end")
 }

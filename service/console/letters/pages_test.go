@@ -171,8 +171,7 @@ type faultyService struct {
 }
 
 type faultyOperations struct {
-	deadletter.Operations
-	deadletter.Browser
+	deadletter.StoreOperations
 	service *faultyService
 }
 
@@ -181,7 +180,7 @@ func (s *faultyService) Backend() (*dlqservice.Backend, error) {
 		return nil, fmt.Errorf("%w: connection refused", deadletter.ErrUnavailable)
 	}
 	d := faultyOperations{service: s}
-	return &dlqservice.Backend{Operations: dlqops.New(d, zap.NewNop()), Browser: d}, nil
+	return &dlqservice.Backend{Operations: dlqops.New(d, zap.NewNop()), Browser: d, Drafter: d}, nil
 }
 
 func (s *faultyService) wait(ctx context.Context) error {
@@ -211,6 +210,8 @@ func (d faultyOperations) Replays(ctx context.Context, _ int) ([]deadletter.Repl
 func (faultyOperations) Get(_ context.Context, p delay.Position) (deadletter.Incident, error) {
 	return deadletter.Incident{Position: p, Message: "declined"}, nil
 }
+
+func (faultyOperations) CanEdit() bool { return false }
 
 func (faultyOperations) Snapshot(context.Context) (string, error) { return ",", nil }
 

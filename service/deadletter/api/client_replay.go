@@ -35,14 +35,14 @@ func (c *client) ReplayOf(ctx context.Context, id string) (deadletter.Replay, er
 	return a.Replay, err
 }
 
-// Retries implements deadletter.RetryCounter.
+// Retries implements deadletter.Operations.
 func (c *client) Retries(ctx context.Context, r *deadletter.Replay) deadletter.Retries {
 	a, err := get[ReplayStatus](ctx, c, "/replays/"+url.PathEscape(r.ID), url.Values{"retries": {"true"}})
-	switch {
-	case err != nil && !errors.Is(err, deadletter.ErrRequest):
+	if err == nil && a.Retries == nil {
+		err = fmt.Errorf("unexpected response from %s: it has no retries", c.base)
+	}
+	if err != nil {
 		return deadletter.Retries{NotChecked: err.Error()}
-	case a.Retries == nil: // Release 1.0.0 refuses the parameter.
-		return deadletter.Retries{NotChecked: "the server does not search the retry topics: upgrade it"}
 	}
 	return *a.Retries
 }
@@ -57,13 +57,8 @@ func (c *client) Replay(ctx context.Context, r deadletter.Request, watch func(de
 }
 
 // Resume implements deadletter.Operations.
-func (c *client) Resume(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-	return c.perform(ctx, "/replays/"+url.PathEscape(id), ReplayAction{Action: resume}, watch)
-}
-
-// ResumeAgain implements deadletter.AgainResumer.
-func (c *client) ResumeAgain(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-	return c.perform(ctx, "/replays/"+url.PathEscape(id), ReplayAction{Action: resume, Again: true}, watch)
+func (c *client) Resume(ctx context.Context, id string, again bool, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+	return c.perform(ctx, "/replays/"+url.PathEscape(id), ReplayAction{Action: resume, Again: again}, watch)
 }
 
 func (c *client) status(ctx context.Context, id string) (ReplayStatus, error) {

@@ -159,9 +159,9 @@ func TestResumedReplaySendsEditedRecordOnce(t *testing.T) {
 		require.ErrorIs(t, err, failure)
 		require.Contains(t, x.storedRequest(), "exit 1", "older releases must not send the original")
 
-		_, err = x.process(1, false).Resume(t.Context(), half.ID, nil)
+		_, err = x.process(1, false).Resume(t.Context(), half.ID, false, nil)
 		require.ErrorContains(t, err, "dead_letters.allow_edits")
-		done, err := x.process(2, true).Resume(t.Context(), half.ID, nil) // without the mask
+		done, err := x.process(2, true).Resume(t.Context(), half.ID, false, nil) // without the mask
 		require.NoError(t, err)
 		require.Equal(t, []any{deadletter.ReplayDone, int64(1), int64(1)}, []any{done.State, done.Sent, done.Edited})
 		x.requireEditSent(half.ID)
@@ -184,7 +184,7 @@ func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	require.Empty(t, x.sent)
 
 	ops := x.process(1, true, "amount")
-	done, err := ops.Resume(t.Context(), off.ID, nil)
+	done, err := ops.Resume(t.Context(), off.ID, false, nil)
 	require.NoError(t, err)
 	require.Equal(t, []int64{2, 1, 1}, []int64{done.Sent, done.Skipped, done.Edited})
 	require.Len(t, done.Edits[0].Differences, 2)
@@ -225,11 +225,11 @@ func TestReplaySplitsBatchIfValidationScriptEnlargesRecords(t *testing.T) {
 	half, err := ops.Replay(t.Context(), deadletter.Request{By: "anna", Precheck: large}, nil)
 	require.ErrorIs(t, err, deadletter.ErrStuck)
 	x.fail = deadletter.ErrReplaced
-	_, err = ops.Resume(t.Context(), half.ID, nil)
+	_, err = ops.Resume(t.Context(), half.ID, false, nil)
 	require.ErrorIs(t, err, deadletter.ErrReplaced)
 	require.Len(t, x.sent, 2)
 
-	done, err := x.process(1, true).Resume(t.Context(), half.ID, nil)
+	done, err := x.process(1, true).Resume(t.Context(), half.ID, false, nil)
 	require.NoError(t, err)
 	require.Len(t, x.sent, 3)
 	require.Equal(t, []int64{3, 3}, []int64{done.Sent, done.Edited}, "a record that is edited again counts once")

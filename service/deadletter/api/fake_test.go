@@ -212,6 +212,27 @@ func (s *fakeOperations) Show(ctx context.Context, p delay.Position) (deadletter
 	return e, nil
 }
 
+func (s *fakeOperations) ShowEach(ctx context.Context, all []deadletter.Incident, take func(deadletter.DetailView) error) error {
+	for _, i := range all {
+		shown, err := s.Show(ctx, i.Position)
+		if err == nil {
+			err = take(shown)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *fakeOperations) CheckIngest(context.Context) deadletter.IngestStatus {
+	return deadletter.IngestStatus{State: deadletter.IngestCurrent}
+}
+
+func (s *fakeOperations) Retries(context.Context, *deadletter.Replay) deadletter.Retries {
+	return deadletter.Retries{}
+}
+
 func (s *fakeOperations) Plan(_ context.Context, r deadletter.Request) (p deadletter.Plan, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,7 +274,7 @@ func (s *fakeOperations) Replay(ctx context.Context, r deadletter.Request, watch
 	return s.send(ctx, id, watch)
 }
 
-func (s *fakeOperations) Resume(ctx context.Context, id string, watch func(deadletter.Replay)) (deadletter.Replay, error) {
+func (s *fakeOperations) Resume(ctx context.Context, id string, _ bool, watch func(deadletter.Replay)) (deadletter.Replay, error) {
 	if _, err := s.ReplayOf(ctx, id); err != nil {
 		return deadletter.Replay{}, err
 	}

@@ -39,16 +39,11 @@ func (s *Server) ingest(r *http.Request) (any, error) {
 	return s.options.Ingest(r.Context()), nil
 }
 
-var _ deadletter.IngestChecker = (*client)(nil)
-
 // CheckIngest implements deadletter.IngestChecker.
 func (c *client) CheckIngest(ctx context.Context) deadletter.IngestStatus {
 	ctx, cancel := context.WithTimeout(ctx, 2*deadletter.IngestCheckTimeout)
 	defer cancel()
 	status, err := get[deadletter.IngestStatus](ctx, c, "/ingest", nil)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Code == "path" {
-		err = errNoCheck // the server has no /ingest route
-	}
 	if err != nil {
 		return unknownIngest(err)
 	}

@@ -17,7 +17,7 @@ func checkIngest(t *testing.T, base string) deadletter.IngestStatus {
 	c, err := NewClient(base, ClientOptions{Token: token})
 	require.NoError(t, err)
 	defer c.Close()
-	return c.(deadletter.IngestChecker).CheckIngest(t.Context())
+	return c.CheckIngest(t.Context())
 }
 
 func TestResponsesHaveWarningHeaderWhileDLQIngestFails(t *testing.T) {
@@ -37,9 +37,9 @@ func TestResponsesHaveWarningHeaderWhileDLQIngestFails(t *testing.T) {
 	require.Equal(t, status, checkIngest(t, base))
 }
 
-func TestIngestStatusIsUnknownIfServerLacksTheEndpoint(t *testing.T) {
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
+func TestIngestStatusIsUnknownIfServerDoesNotTellIt(t *testing.T) {
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
 
-	require.Equal(t, unknownIngest(errNoCheck), checkIngest(t, old.URL))
+	require.Equal(t, deadletter.IngestUnknown, checkIngest(t, other.URL).State)
 }

@@ -143,7 +143,7 @@ var behaviours = map[string]func(context.Context, deadletter.Operations) (any, e
 	},
 	"a replay that is unknown": func(ctx context.Context, d deadletter.Operations) (any, error) { return d.ReplayOf(ctx, "r9") },
 	"resuming an unknown one": func(ctx context.Context, d deadletter.Operations) (any, error) {
-		return d.Resume(ctx, "r9", func(deadletter.Replay) {})
+		return d.Resume(ctx, "r9", false, func(deadletter.Replay) {})
 	},
 }
 

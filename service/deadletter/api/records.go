@@ -75,7 +75,7 @@ func (s *Server) firstIncidents(ctx context.Context, positions []delay.Position)
 	return first, nil
 }
 
-// ShowEach implements deadletter.BulkViewer. A server of release 1.0.0 lacks the route.
+// ShowEach implements deadletter.Operations.
 func (c *client) ShowEach(ctx context.Context, all []deadletter.Incident, take func(deadletter.DetailView) error) error {
 	for len(all) > 0 {
 		var body RecordsRequest
@@ -83,9 +83,6 @@ func (c *client) ShowEach(ctx context.Context, all []deadletter.Incident, take f
 			body.Positions = append(body.Positions, all[i].Position)
 		}
 		shown, err := post[[]deadletter.DetailView](ctx, c, recordsPath, body)
-		if p, is := errors.AsType[*Problem](err); is && (p.Code == "path" || p.Code == "no_store") {
-			return deadletter.ErrNoBulk
-		}
 		if err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func TestCancelledReplayCanBeResumed(t *testing.T) {
 	require.Equal(t, 1, s.stopped)
 
 	close(s.turn)
-	r, err = c.Resume(t.Context(), r.ID, nil)
+	r, err = c.Resume(t.Context(), r.ID, false, nil)
 	require.NoError(t, err)
 	require.Equal(t, deadletter.ReplayDone, r.State)
 	require.Equal(t, int64(3), r.Sent)

@@ -33,7 +33,7 @@ func TestActionPreviewedOnAnotherIncidentDatabaseIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, `"one", and this process has "two"`)
 	_, err = c.Change(ctx, change)
 	require.ErrorIs(t, err, dlqops.ErrOtherStore)
-	_, err = c.Resume(ctx, "r", nil)
+	_, err = c.Resume(ctx, "r", false, nil)
 	require.ErrorIs(t, err, dlqops.ErrOtherStore)
 	_, err = c.List(ctx, deadletter.Filter{}, deadletter.Order{After: "1"})
 	require.ErrorIs(t, err, dlqops.ErrOtherStore)

@@ -82,6 +82,7 @@ func (batches) Close()                          {}
 
 func (calm) Open(string) (deadletter.Producer, error) { return calm{}, nil }
 
+func (calm) KeptFor(context.Context) (time.Duration, error)                      { return 0, nil }
 func (calm) Own(context.Context) ([]deadletter.Checkpoint, error)                { return nil, nil }
 func (calm) Send(context.Context, []delay.Outgoing, deadletter.Checkpoint) error { return nil }
 func (calm) Close(context.Context) error                                         { return nil }

@@ -11,7 +11,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -74,28 +73,6 @@ func (o *Operations) Plan(ctx context.Context, r deadletter.Request) (deadletter
 	return o.Operations.Plan(ctx, r)
 }
 
-// CanEdit implements deadletter.Drafter.
-func (o *Operations) CanEdit() bool {
-	d, ok := o.Operations.(deadletter.Drafter)
-	return ok && d.CanEdit()
-}
-
-// Draft implements deadletter.Drafter.
-func (o *Operations) Draft(ctx context.Context, p delay.Position) (deadletter.Draft, error) {
-	if d, ok := o.Operations.(deadletter.Drafter); ok {
-		return d.Draft(ctx, p)
-	}
-	return deadletter.Draft{}, deadletter.ErrNoStore
-}
-
-// ShowEach implements deadletter.BulkViewer.
-func (o *Operations) ShowEach(ctx context.Context, all []deadletter.Incident, take func(deadletter.DetailView) error) error {
-	if bulk, ok := o.Operations.(deadletter.BulkViewer); ok {
-		return bulk.ShowEach(ctx, all, take)
-	}
-	return deadletter.ErrNoStore
-}
-
 // StartReplay starts a replay in the background and returns once it has an id. The replay outlives ctx.
 func (o *Operations) StartReplay(ctx context.Context, r deadletter.Request) (Status, error) {
 	err := checkRequest(&r)
@@ -126,20 +103,12 @@ func (o *Operations) ResumeReplay(ctx context.Context, id, by string, again bool
 		return Status{}, invalid(errPrecheck)
 	}
 	s, err := o.replays.perform(ctx, func(ctx context.Context, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-		return Resume(ctx, o.Operations, id, again, watch)
+		return o.Resume(ctx, id, again, watch)
 	})
 	if err == nil {
 		o.log.Info("replay resumed", zap.String("replay", id), zap.String("by", by), zap.Int64("left", s.Left), zap.Bool("again", again))
 	}
 	return s, err
-}
-
-// Resume continues a replay. With again, it overrides a deadletter.RepeatError.
-func Resume(ctx context.Context, o deadletter.Operations, id string, again bool, watch func(deadletter.Replay)) (deadletter.Replay, error) {
-	if r, ok := o.(deadletter.AgainResumer); ok && again {
-		return r.ResumeAgain(ctx, id, watch)
-	}
-	return o.Resume(ctx, id, watch)
 }
 
 // StopReplay stops a replay that runs in this process and waits for it. It does nothing to a replay that has
@@ -155,14 +124,6 @@ func (o *Operations) StopReplay(ctx context.Context, id, by string) (Status, err
 // ReplayStatus returns the status of a replay, whichever process runs or ran it.
 func (o *Operations) ReplayStatus(ctx context.Context, id string) (Status, error) {
 	return o.replays.status(ctx, id)
-}
-
-// Retries implements deadletter.RetryCounter.
-func (o *Operations) Retries(ctx context.Context, r *deadletter.Replay) deadletter.Retries {
-	if counter, ok := o.Operations.(deadletter.RetryCounter); ok {
-		return counter.Retries(ctx, r)
-	}
-	return deadletter.Retries{NotChecked: deadletter.ErrNoStore.Error()}
 }
 
 // StopAll stops the running replays, waits for them until ctx ends, and refuses new ones. It does

@@ -92,9 +92,9 @@ func newComponents(ctx context.Context, c *config.Config, verify func(*http.Requ
 	p.closers.AddFunc("DLQ reader", p.reader.Stop)
 	p.backlog = startBacklogCounter(incidents)
 	p.closers.AddFunc("count of open dead letters", p.backlog.stop)
-	p.ingest = startIngestCheck(ops.(deadletter.IngestChecker), p.troubles)
+	p.ingest = startIngestCheck(ops, p.troubles)
 	p.closers.AddFunc("ingest check", p.ingest.stop)
-	p.backend = &Backend{Operations: dlqops.New(ops, log), Browser: ops.(deadletter.Browser), StoreID: storeID}
+	p.backend = &Backend{Operations: dlqops.New(ops, log), Browser: ops, Drafter: ops, StoreID: storeID}
 	p.api = api.New(p.backend.Operations, api.Options{Admits: verify, Encode: safejson.Encode, Ingest: p.ingest.status, StoreID: storeID}, log)
 	p.closers.Add("replays", p.api.Close)
 	p.assigner = &assigner{config: c, admin: clients.admin, reader: p.reader, store: incidents, history: history, log: log.Named("deadletter")}

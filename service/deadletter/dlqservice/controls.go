@@ -15,6 +15,11 @@ func (c controls) Read(ctx context.Context) (deadletter.TargetRules, error) {
 	return c.service.Rules(ctx)
 }
 
+// Unread implements deadletter.Controls.
+func (c controls) Unread(ctx context.Context, targets []string) []string {
+	return c.service.Unread(ctx, targets)
+}
+
 // Throttle implements deadletter.Controls.
 func (c controls) Throttle() deadletter.Throttle { return throttle{c.service.Throttle()} }
 

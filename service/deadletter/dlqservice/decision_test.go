@@ -103,7 +103,7 @@ func (x *sharedStore) awaitSent(d deadletter.Operations, n int64) (id string) {
 func (x *sharedStore) resume(d deadletter.Operations, id string) deadletter.Replay {
 	ctx, cancel := context.WithTimeout(x.t.Context(), timeout)
 	defer cancel()
-	done, err := d.Resume(ctx, id, nil)
+	done, err := d.Resume(ctx, id, false, nil)
 	require.NoError(x.t, err)
 	return done
 }
@@ -224,7 +224,7 @@ func TestProcessCannotEndReplayThatAnotherHasResumed(t *testing.T) {
 	suspended, second := x.process(0, nil), x.process(time.Hour, nil)
 	wait, stop := x.background(slowReplay(suspended))
 	id := x.awaitSent(second, 1)
-	x.background(func(ctx context.Context) (deadletter.Replay, error) { return second.Resume(ctx, id, nil) })
+	x.background(func(ctx context.Context) (deadletter.Replay, error) { return second.Resume(ctx, id, false, nil) })
 	x.awaitSent(second, 2)
 
 	stop()

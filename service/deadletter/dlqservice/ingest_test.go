@@ -28,7 +28,7 @@ func TestTransactionMarkersAreNotLag(t *testing.T) {
 		s, ops, err := openOperations(t.Context(), c, true, nil, nil, zap.NewNop())
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, ops.Close()) })
-		check := ops.(deadletter.IngestChecker).CheckIngest
+		check := ops.CheckIngest
 		await := func(want deadletter.IngestState, unread int64) {
 			require.Eventually(t, func() bool {
 				got := check(t.Context())

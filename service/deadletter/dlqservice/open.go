@@ -66,7 +66,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 // openOperations opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
 func openOperations(
 	ctx context.Context, c *config.Config, local bool, progress func(deadletter.Progress), retries deadletter.RetrySearch, log *zap.Logger,
-) (*store.Store, deadletter.Operations, error) {
+) (*store.Store, deadletter.StoreOperations, error) {
 	options, err := operationsOptions(c, local, log)
 	if err != nil {
 		return nil, nil, err

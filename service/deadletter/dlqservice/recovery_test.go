@@ -60,12 +60,12 @@ func TestCrashedReplayIsRefusedWithoutItsCheckpoints(t *testing.T) {
 			_, err := later.Replay(t.Context(), deadletter.Request{}, nil)
 			require.ErrorContains(t, err, "--resume "+id+" --again")
 			for range 2 {
-				_, err = later.Resume(t.Context(), id, nil)
+				_, err = later.Resume(t.Context(), id, false, nil)
 				require.ErrorContains(t, err, "offsets.retention.minutes")
 			}
 			_, err = x.discard(later, int64(c.sent-1))
 			require.NoError(t, err)
-			done, err := later.(deadletter.AgainResumer).ResumeAgain(t.Context(), id, nil)
+			done, err := later.Resume(t.Context(), id, true, nil)
 			require.NoError(t, err)
 			require.Empty(t, done.MayRepeat)
 			x.requireSent("a", "b", "c")

@@ -34,7 +34,7 @@ func tenLetters(t *testing.T, b testkafka.Broker) *replayRig {
 
 func (x *replayRig) resume(id string) deadletter.Replay {
 	x.t.Helper()
-	done, err := x.process(&fate{}).Resume(x.t.Context(), id, nil)
+	done, err := x.process(&fate{}).Resume(x.t.Context(), id, false, nil)
 	require.NoError(x.t, err)
 	return done
 }
@@ -73,12 +73,12 @@ func TestKilledReplayIsRefusedIfItsTargetNoLongerShowsWhatItWrote(t *testing.T) 
 
 				_, err := d.Replay(t.Context(), deadletter.Request{}, nil)
 				require.ErrorContains(t, err, "--resume "+id+" --again")
-				_, err = d.Resume(t.Context(), id, nil)
+				_, err = d.Resume(t.Context(), id, false, nil)
 				require.ErrorAs(t, err, new(*deadletter.RepeatError))
 				require.ErrorContains(t, err, why)
 				require.LessOrEqual(t, len(x.arrived()), 4)
 
-				done, err := d.(deadletter.AgainResumer).ResumeAgain(t.Context(), id, nil)
+				done, err := d.Resume(t.Context(), id, true, nil)
 				require.NoError(t, err)
 				require.EqualValues(t, 10, done.Sent)
 			})

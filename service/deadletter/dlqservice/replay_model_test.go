@@ -155,7 +155,7 @@ func (m *replayModel) act(ctx context.Context, d deadletter.Operations) (what st
 	var r deadletter.Request
 	switch n := m.rnd.IntN(10); {
 	case n < 4 && len(replays) > 0:
-		_, err = d.Resume(ctx, replays[m.rnd.IntN(min(len(replays), 2))].ID, nil)
+		_, err = d.Resume(ctx, replays[m.rnd.IntN(min(len(replays), 2))].ID, false, nil)
 		return "resume", err
 	case n == 4, n == 5:
 		oneKey.States = []deadletter.State{deadletter.Open}

@@ -27,7 +27,7 @@ func startScanner(t *testing.T, b testkafka.Endpoint, o deadletter.ScanOptions) 
 	fetcher, err := setup.Fetcher(c)
 	require.NoError(t, err)
 	t.Cleanup(fetcher.Close)
-	return deadletter.NewScanner(o, fetcher, metadata{admin})
+	return deadletter.NewScanner(o, fetcher, lister{metadata{admin}, c})
 }
 
 // written loads dead letters that another framework's library wrote (see test/dialects), and moves them to

@@ -137,6 +137,7 @@ func (s *Service) Ready() (bool, string) {
 type Backend struct {
 	*dlqops.Operations
 	deadletter.Browser
+	deadletter.Drafter
 	StoreID string // the id of the incident store, to detect processes that use different stores
 }
 

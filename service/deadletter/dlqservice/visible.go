@@ -16,7 +16,7 @@ type lister struct {
 	config *config.Config
 }
 
-// CheckVisible implements deadletter.VisibilityChecker.
+// CheckVisible implements deadletter.OffsetLister.
 func (l lister) CheckVisible(ctx context.Context, selected, listed []string) error {
 	sources, err := setup.NewSources(l.config)
 	if err != nil {

@@ -117,7 +117,7 @@ func BenchmarkReplay(b *testing.B) {
 				}
 			}
 			b.ReportMetric(float64(r.Selected)/time.Since(began).Seconds(), "sent/s")
-			r, err = s.End(b.Context(), id, deadletter.ReplayDone, "")
+			r, err = s.End(b.Context(), id, 0, deadletter.ReplayDone, "")
 			require.NoError(b, err)
 			require.Zero(b, r.Left)
 		}

@@ -21,9 +21,7 @@ func (s *Store) MarkSuccessor(ctx context.Context) error {
 	})
 }
 
-var _ deadletter.DatedJournal = (*Store)(nil)
-
-// Inherited implements deadletter.DatedJournal.
+// Inherited implements deadletter.Journal.
 func (s *Store) Inherited(ctx context.Context, id string) (found deadletter.Inherited, err error) {
 	err = s.read(ctx, "compare a replay's dead letters with the store's age", func(t *txn) error {
 		var born int64

@@ -34,7 +34,7 @@ func TestOnlyUntouchedDeadLettersFromBeforeTheStoreAreInherited(t *testing.T) {
 
 		require.NoError(t, s.Skip(ctx, "r", ordersLog, []deadletter.Skip{{Position: page.Incidents[0].Position, Why: "it has expired"}}))
 		require.Equal(t, month, age())
-		_, err = s.End(ctx, "r", deadletter.ReplayStopped, "")
+		_, err = s.End(ctx, "r", 0, deadletter.ReplayStopped, "")
 		require.NoError(t, err)
 		stoppedReplay(t, s, "next", deadletter.Request{}, "")
 		for range 2 {

@@ -10,15 +10,13 @@ import (
 	"delay-scheduler/service/deadletter"
 )
 
-var _ deadletter.Browser = (*Store)(nil)
-
 // Backlog implements deadletter.Browser.
 func (s *Store) Backlog(ctx context.Context) ([]deadletter.Backlog, error) {
 	topics, err := s.wholeBacklog(ctx)
 	return slices.DeleteFunc(topics, func(b deadletter.Backlog) bool { return s.hide(b.Topic) }), err
 }
 
-// LeftOut implements deadletter.Catalog.
+// LeftOut implements deadletter.Store.
 func (s *Store) LeftOut(ctx context.Context) (topics []string, err error) {
 	backlog, err := s.wholeBacklog(ctx)
 	for _, b := range backlog {

@@ -85,7 +85,7 @@ func TestQueryAtSnapshotOmitsIncidentsAddedLater(t *testing.T) {
 		r, err := s.Begin(ctx, "r", deadletter.Request{Filter: f}, 3)
 		require.NoError(t, err)
 		require.EqualValues(t, 3, r.Selected)
-		_, err = s.End(ctx, "r", deadletter.ReplayStopped, "")
+		_, err = s.End(ctx, "r", 0, deadletter.ReplayStopped, "")
 		require.NoError(t, err)
 		require.EqualValues(t, 2, change(t, s, deadletter.Ack, f).Groups)
 		require.EqualValues(t, 3, change(t, s, deadletter.Discard, f).Incidents)

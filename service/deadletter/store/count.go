@@ -190,7 +190,7 @@ func (c tallies) list() []deadletter.Tally {
 	return list
 }
 
-// Bundles implements deadletter.Bundler.
+// Bundles implements deadletter.Store.
 func (s *Store) Bundles(ctx context.Context, r deadletter.Request, limit int32) (bundles []deadletter.Bundle, err error) {
 	err = s.read(ctx, "sum up incidents", func(t *txn) error {
 		sc, err := replayScope(ctx, t, &r)

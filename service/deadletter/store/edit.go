@@ -87,9 +87,7 @@ func (a *storedReplay) saveRequest(ctx context.Context, t *txn) error {
 	return err
 }
 
-var _ deadletter.EditJournal = (*Store)(nil)
-
-// Edited implements deadletter.EditJournal.
+// Edited implements deadletter.Journal.
 func (s *Store) Edited(ctx context.Context, id string, log deadletter.Log, records []deadletter.EditedRecord) error {
 	return s.write(ctx, "record a replay's edits", func(t *txn) error {
 		a, err := loadReplay(ctx, t, id)
@@ -126,9 +124,7 @@ func (e *precheckEdits) add(partition int64, records []deadletter.EditedRecord) 
 	}
 }
 
-var _ deadletter.EditHistory = (*Store)(nil)
-
-// EditedBefore implements deadletter.EditHistory.
+// EditedBefore implements deadletter.Store.
 func (s *Store) EditedBefore(ctx context.Context, visit func(log deadletter.Log, offset int64, certain bool)) error {
 	return s.read(ctx, "look up earlier edits", func(t *txn) error {
 		// The patterns only spare the decoding of most requests.

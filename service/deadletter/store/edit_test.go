@@ -23,7 +23,7 @@ func TestEditedPayloadIsDeletedWhenReplayIsDone(t *testing.T) {
 		sealed := &deadletter.SealedEdit{Record: editAt(0), Patch: []byte{0, 1, 0xff}}
 		_, err := s.Begin(ctx, "r", deadletter.Request{By: "operator", Sealed: sealed}, 3)
 		require.NoError(t, err)
-		_, err = s.End(ctx, "r", deadletter.ReplayStopped, "stopped")
+		_, err = s.End(ctx, "r", 0, deadletter.ReplayStopped, "stopped")
 		require.NoError(t, err)
 
 		resumed, err := s.Resume(ctx, "r")
@@ -32,7 +32,7 @@ func TestEditedPayloadIsDeletedWhenReplayIsDone(t *testing.T) {
 		require.Empty(t, resumed.Request.Precheck)
 
 		require.NoError(t, s.Sent(ctx, "r", logOf("orders-dlq", 0), 1))
-		_, err = s.End(ctx, "r", deadletter.ReplayDone, "")
+		_, err = s.End(ctx, "r", resumed.Resumes, deadletter.ReplayDone, "")
 		require.NoError(t, err)
 		done, err := s.Replay(ctx, "r")
 		require.NoError(t, err)

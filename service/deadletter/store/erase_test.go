@@ -123,7 +123,7 @@ func stoppedReplay(t *testing.T, s *Store, id string, r deadletter.Request, why 
 	t.Helper()
 	_, err := s.Begin(t.Context(), id, r, 3)
 	require.NoError(t, err)
-	_, err = s.End(t.Context(), id, deadletter.ReplayStopped, why)
+	_, err = s.End(t.Context(), id, 0, deadletter.ReplayStopped, why)
 	require.NoError(t, err)
 }
 

@@ -142,7 +142,7 @@ func (e *estate) fill(b *testing.B, s *Store, d testDB, n int) {
 		log := logOf(log.Topic, partition)
 		require.NoError(b, s.Sent(b.Context(), "r1", log, e.next[log]))
 	}
-	_, err = s.End(b.Context(), "r1", deadletter.ReplayDone, "")
+	_, err = s.End(b.Context(), "r1", 0, deadletter.ReplayDone, "")
 	require.NoError(b, err)
 	d.pass(time.Minute)
 	pages := e.pages(size, d.Add(-time.Minute), d.Time)

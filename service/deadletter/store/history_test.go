@@ -14,7 +14,7 @@ func replayAll(t *testing.T, s *Store, id string, r deadletter.Request, edits ..
 	require.NoError(t, err)
 	require.NoError(t, s.Edited(t.Context(), id, logOf("orders-dlq", 0), edits))
 	require.NoError(t, s.Sent(t.Context(), id, logOf("orders-dlq", 0), 100))
-	_, err = s.End(t.Context(), id, deadletter.ReplayDone, "")
+	_, err = s.End(t.Context(), id, 0, deadletter.ReplayDone, "")
 	require.NoError(t, err)
 }
 

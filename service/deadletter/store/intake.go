@@ -46,7 +46,7 @@ func (s *Store) Reached(ctx context.Context, log deadletter.Log) (at offset.Posi
 	return at, err
 }
 
-// ReadTopics implements deadletter.Catalog.
+// ReadTopics implements deadletter.Store.
 func (s *Store) ReadTopics(ctx context.Context) (topics []string, err error) {
 	err = s.read(ctx, "list the topics that were read", func(t *txn) error {
 		topics, err = storedTopics(ctx, t)

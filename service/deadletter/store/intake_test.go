@@ -220,7 +220,7 @@ func TestIncidentsPastRetentionAreDeletedUnlessBeingReplayed(t *testing.T) {
 		require.Equal(t, 2, n)
 		require.Equal(t, []int64{9, 8, 7, 6, 5, 1}, offsets(list(t, s, deadletter.Filter{})), "what a replay has taken stays")
 
-		_, err = s.End(t.Context(), "running", deadletter.ReplayStopped, "enough")
+		_, err = s.End(t.Context(), "running", 0, deadletter.ReplayStopped, "enough")
 		require.NoError(t, err)
 		n, err = s.Expire(t.Context(), start.Add(-5*time.Hour), 100)
 		require.NoError(t, err)

@@ -62,7 +62,7 @@ func TestReplayProgressAndOutcomePerIncidentAreStored(t *testing.T) {
 			require.Equal(t, []int64{4, 2, 1, 1}, []int64{r.Selected, r.Sent, r.Skipped, r.Left})
 		}
 		require.NoError(t, s.Sent(t.Context(), "r1", ordersLog, 100))
-		r, err = s.End(t.Context(), "r1", deadletter.ReplayDone, "")
+		r, err = s.End(t.Context(), "r1", 0, deadletter.ReplayDone, "")
 		require.NoError(t, err)
 		require.Equal(t, []int64{4, 3, 1, 0}, []int64{r.Selected, r.Sent, r.Skipped, r.Left})
 		require.Equal(t, deadletter.ReplayDone, r.State)
@@ -111,7 +111,7 @@ func TestReplaySelectsUnresolvedIncidentsBelowMaxReplays(t *testing.T) {
 			require.NoError(t, err)
 			require.EqualValues(t, len(c.want), r.Selected)
 			require.Equal(t, c.want, offsets(list(t, s, deadletter.Filter{Replay: id})))
-			_, err = s.End(t.Context(), id, deadletter.ReplayStopped, "")
+			_, err = s.End(t.Context(), id, 0, deadletter.ReplayStopped, "")
 			require.NoError(t, err)
 			requireRight(t, s)
 		}
@@ -157,7 +157,7 @@ func TestOnlyOneReplayOfATopicRunsAtATime(t *testing.T) {
 		require.NoError(t, err, "it has been quiet for 30 s")
 		require.EqualValues(t, 3, r.Left)
 
-		_, err = other.End(t.Context(), "r1", deadletter.ReplayStopped, "Ctrl-C")
+		_, err = other.End(t.Context(), "r1", r.Resumes, deadletter.ReplayStopped, "Ctrl-C")
 		require.NoError(t, err)
 		_, err = s.Begin(t.Context(), "r4", ordersOnly, 3)
 		require.NoError(t, err)
@@ -192,7 +192,7 @@ func TestRecordThatFailsAgainIsLinkedToItsReplay(t *testing.T) {
 		add(t, s, died("orders-dlq", 5, back(1)), died("orders-dlq", 6, back(1)))
 		require.EqualValues(t, 2, replayOf(t, s, "r1").DiedAgain)
 		require.Equal(t, []int64{6, 5, 4}, offsets(list(t, s, deadletter.Filter{DiedAgain: "r1"})))
-		_, err = s.End(t.Context(), "r1", deadletter.ReplayDone, "")
+		_, err = s.End(t.Context(), "r1", 0, deadletter.ReplayDone, "")
 		require.NoError(t, err)
 
 		d.pass(time.Minute)

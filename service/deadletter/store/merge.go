@@ -20,9 +20,7 @@ type unsentMerge struct {
 	Count int64 `json:"count"`
 }
 
-var _ deadletter.MergeJournal = (*Store)(nil)
-
-// Merging implements deadletter.MergeJournal.
+// Merging implements deadletter.Journal.
 func (s *Store) Merging(ctx context.Context, id string, resumes int64, log deadletter.Log, from, count int64) error {
 	return s.write(ctx, "record a replay's merged records", func(t *txn) error {
 		a, err := loadOwned(ctx, t, id, resumes)

@@ -26,7 +26,7 @@ func TestMigrationFromSchema2KeepsData(t *testing.T) {
 		_, err := old.Begin(ctx, "r", deadletter.Request{}, 3)
 		require.NoError(t, err)
 		require.NoError(t, old.Sent(ctx, "r", logOf("orders-dlq", 0), 2))
-		_, err = old.End(ctx, "r", deadletter.ReplayStopped, "")
+		_, err = old.End(ctx, "r", 0, deadletter.ReplayStopped, "")
 		require.NoError(t, err)
 		add(t, old, failedAt(4, 5000, "order-0"))
 		incidents, replay := list(t, old, deadletter.Filter{}), replayOf(t, old, "r")

@@ -247,7 +247,7 @@ func (x *exercise) replay(f deadletter.Filter) {
 		require.NoError(x, err)
 	}
 	x.m.sentBelow(id, below)
-	_, err = x.s.End(x.Context(), id, deadletter.ReplayStopped, "")
+	_, err = x.s.End(x.Context(), id, 0, deadletter.ReplayStopped, "")
 	require.NoError(x, err)
 }
 

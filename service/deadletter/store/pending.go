@@ -64,7 +64,7 @@ func withdraw(ctx context.Context, t *txn, where condition) error {
 	return skipItems(ctx, t, pendingAmong(stopped, where))
 }
 
-// SkipClosed implements deadletter.SharedJournal.
+// SkipClosed implements deadletter.Journal.
 func (s *Store) SkipClosed(ctx context.Context, id string) error {
 	return s.write(ctx, "skip a replay's closed records", func(t *txn) error {
 		a, err := loadReplay(ctx, t, id)

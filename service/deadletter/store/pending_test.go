@@ -60,7 +60,7 @@ func TestResumedReplaySkipsIncidentsResolvedOrDiscardedSince(t *testing.T) {
 		orders(t, s, 4)
 		_, err := s.Begin(t.Context(), "r1", deadletter.Request{Again: true}, 3)
 		require.NoError(t, err)
-		_, err = s.End(t.Context(), "r1", deadletter.ReplayStopped, "")
+		_, err = s.End(t.Context(), "r1", 0, deadletter.ReplayStopped, "")
 		require.NoError(t, err)
 
 		change(t, s, deadletter.Discard, atOffsets(0, 1))
@@ -89,7 +89,7 @@ func TestIncidentIsNeverBothDiscardedAndReplayed(t *testing.T) {
 			if at%2 == 1 {
 				_, err := start()
 				require.NoError(t, err)
-				_, err = s.End(t.Context(), id, deadletter.ReplayStopped, "")
+				_, err = s.End(t.Context(), id, 0, deadletter.ReplayStopped, "")
 				require.NoError(t, err)
 				start = func() (deadletter.Replay, error) { return s.Resume(t.Context(), id) }
 			}
@@ -108,7 +108,7 @@ func TestIncidentIsNeverBothDiscardedAndReplayed(t *testing.T) {
 				require.ErrorIs(t, refused, deadletter.ErrRunning)
 				require.Equal(t, deadletter.Open, list(t, s, f)[0].State)
 			}
-			_, err := s.End(t.Context(), id, deadletter.ReplayStopped, "")
+			_, err := s.End(t.Context(), id, replayOf(t, s, id).Resumes, deadletter.ReplayStopped, "")
 			require.NoError(t, err)
 		}
 	})

@@ -20,9 +20,7 @@ type recovery struct {
 	InDoubt   []int64 `json:"in_doubt,omitempty"` // the partitions' row ids
 }
 
-var _ deadletter.RecoveryJournal = (*Store)(nil)
-
-// Recovery implements deadletter.RecoveryJournal.
+// Recovery implements deadletter.Journal.
 func (s *Store) Recovery(ctx context.Context, id string) (r deadletter.Recovery, err error) {
 	err = s.read(ctx, "look up a replay's progress", func(t *txn) error {
 		a, err := loadReplay(ctx, t, id)
@@ -47,7 +45,7 @@ func (s *Store) Recovery(ctx context.Context, id string) (r deadletter.Recovery,
 	return r, err
 }
 
-// Reconciled implements deadletter.RecoveryJournal.
+// Reconciled implements deadletter.Journal.
 func (s *Store) Reconciled(ctx context.Context, id string, resumes int64, mayRepeat string, inDoubt []deadletter.Log) error {
 	return s.write(ctx, "record a replay's recovery", func(t *txn) error {
 		a, err := loadOwned(ctx, t, id, resumes)

@@ -74,7 +74,7 @@ func TestRecoveryDescribesTheLastProcessThatMayHaveSent(t *testing.T) {
 				want = deadletter.Recovery{Crashed: true, InDoubt: p.inDoubt}
 			}
 			if p.stops {
-				_, err := s.EndOwned(ctx, "r", resumed.Resumes, deadletter.ReplayStopped, "")
+				_, err := s.End(ctx, "r", resumed.Resumes, deadletter.ReplayStopped, "")
 				require.NoError(t, err)
 				want.Crashed = false
 			}
@@ -101,7 +101,7 @@ func TestOnlyDeadLettersInDoubtNeedAgain(t *testing.T) {
 			return r
 		}
 		stop := func() {
-			_, err := s.End(ctx, "r", deadletter.ReplayStopped, "")
+			_, err := s.End(ctx, "r", replayOf(t, s, "r").Resumes, deadletter.ReplayStopped, "")
 			require.NoError(t, err)
 		}
 		require.Equal(t, deadletter.Recovery{Crashed: true, Age: month, Recorded: logs}, resume())

@@ -54,18 +54,7 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 }
 
 // End implements deadletter.Journal.
-func (s *Store) End(ctx context.Context, id string, state deadletter.ReplayState, why string) (r deadletter.Replay, err error) {
-	err = s.write(ctx, "end a replay", func(t *txn) error {
-		r, err = end(ctx, t, id, state, why)
-		return err
-	})
-	return r, err
-}
-
-var _ deadletter.SharedJournal = (*Store)(nil)
-
-// EndOwned implements deadletter.SharedJournal.
-func (s *Store) EndOwned(ctx context.Context, id string, resumes int64, state deadletter.ReplayState, why string) (r deadletter.Replay, err error) {
+func (s *Store) End(ctx context.Context, id string, resumes int64, state deadletter.ReplayState, why string) (r deadletter.Replay, err error) {
 	err = s.write(ctx, "end a replay", func(t *txn) error {
 		if _, err := loadOwned(ctx, t, id, resumes); err != nil {
 			return err

@@ -9,8 +9,6 @@ import (
 	"delay-scheduler/service/deadletter"
 )
 
-var _ deadletter.Selector = (*Store)(nil)
-
 // replayScope returns the scope of a replay's filter, without the dead letters that Kafka has deleted.
 func replayScope(ctx context.Context, t *txn, r *deadletter.Request) (scope, error) {
 	s, err := scopeOf(ctx, t, &r.Filter)
@@ -65,7 +63,7 @@ func selectForReplay(ctx context.Context, t *txn, r *deadletter.Request, limit i
 	return n + more, err
 }
 
-// Stored implements deadletter.Selector.
+// Stored implements deadletter.Store.
 func (s *Store) Stored(ctx context.Context) (extents []deadletter.Extent, err error) {
 	err = s.read(ctx, "look up the stored offsets", func(t *txn) error {
 		extents, err = all(ctx, t, sqlf("select * from (select l.cluster, l.topic_id, l.topic, l.partition,"+
@@ -81,7 +79,7 @@ func (s *Store) Stored(ctx context.Context) (extents []deadletter.Extent, err er
 	return extents, err
 }
 
-// Select implements deadletter.Selector.
+// Select implements deadletter.Store.
 func (s *Store) Select(ctx context.Context, r deadletter.Request, limit int32, most int64, visit func(*deadletter.Incident)) error {
 	r.Max = min(r.Max, most)
 	return s.read(ctx, "list the incidents of a replay", func(t *txn) error {

@@ -30,7 +30,7 @@ func TestLimitTakesSkippedIncidentsLastAndInTurn(t *testing.T) {
 			for _, at := range want {
 				require.NoError(t, s.Skip(t.Context(), id, ordersLog, []deadletter.Skip{{Position: delay.Position{Offset: at}}}))
 			}
-			_, err = s.End(t.Context(), id, deadletter.ReplayDone, "")
+			_, err = s.End(t.Context(), id, 0, deadletter.ReplayDone, "")
 			require.NoError(t, err)
 			requireRight(t, s)
 		}
@@ -45,7 +45,7 @@ func TestIncidentsOfStoppedReplaysKeepTheirTurn(t *testing.T) {
 			_, err := s.Begin(t.Context(), id, deadletter.Request{Max: 1}, 3)
 			require.NoError(t, err)
 			require.Equal(t, []int64{0}, offsets(list(t, s, deadletter.Filter{Replay: id})))
-			_, err = s.End(t.Context(), id, deadletter.ReplayStopped, "")
+			_, err = s.End(t.Context(), id, 0, deadletter.ReplayStopped, "")
 			require.NoError(t, err)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/service/deadletter"
 )
 
-// SentAndAlive implements deadletter.SentFilter. It attributes a record to a replay as link does.
+// SentAndAlive implements deadletter.Store. It attributes a record to a replay as link does.
 func (s *Store) SentAndAlive(ctx context.Context, id string, records []deadletter.ReplayedRecord) (own []deadletter.ReplayedRecord, err error) {
 	byPartition := map[delay.Position][]deadletter.ReplayedRecord{}
 	for _, r := range records {

@@ -28,9 +28,7 @@ const (
 // traceSkew is the clock skew that is tolerated when a dead letter's arrival time is compared with the time of a replay.
 const traceSkew = time.Minute
 
-var _ deadletter.Tracer = (*Store)(nil)
-
-// Wrote implements deadletter.Tracer.
+// Wrote implements deadletter.Journal.
 func (s *Store) Wrote(ctx context.Context, id string, log deadletter.Log, runs []deadletter.Run) error {
 	return s.write(ctx, "record where a replay wrote", func(t *txn) error {
 		p, err := loadShare(ctx, t, id, log)
