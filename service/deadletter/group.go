@@ -3,6 +3,8 @@ package deadletter
 import (
 	"time"
 
+	"github.com/axiomhq/hyperloglog"
+
 	"delay-scheduler/service/deadletter/internal/fingerprint"
 )
 
@@ -37,6 +39,12 @@ type Group struct {
 	Silence time.Time  `json:"silenced_until,omitzero"`
 	By      string     `json:"by,omitempty"` // the operator who last changed the group; Note is their comment
 	Note    string     `json:"note,omitempty"`
+}
+
+// NewKeySketch returns an empty estimator of Group.Keys. It grows with the keys, up to 4 KiB.
+func NewKeySketch() *hyperloglog.Sketch {
+	sketch, _ := hyperloglog.NewSketch(12, true) // It fails only for a precision outside 4 to 18.
+	return sketch
 }
 
 // GroupOf returns the id of an incident's error group and the fingerprint of its error message.

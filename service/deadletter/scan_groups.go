@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/axiomhq/hyperloglog"
 
 	"delay-scheduler/delay"
 )
@@ -38,7 +39,7 @@ func (s *Scanner) Groups(ctx context.Context, f Filter, states []GroupState) ([]
 }
 
 const (
-	// maxScanGroups limits how many error groups a scan collects, to bound its memory.
+	// maxScanGroups limits how many error groups a scan collects, to bound its memory: their keys take up to about 50 MB.
 	maxScanGroups = 10_000
 	// otherGroups is the id of the catch-all group for errors beyond maxScanGroups.
 	otherGroups GroupID = "0000000000000000"
@@ -46,24 +47,23 @@ const (
 
 type scanGroups struct {
 	hour int64 // an hour ago, in epoch ms
-	seed maphash.Seed
 
 	mu    sync.Mutex // guards known
 	known map[GroupID]*scanGroup
 }
 
 func newScanGroups(now time.Time) *scanGroups {
-	return &scanGroups{hour: now.Add(-time.Hour).UnixMilli(), seed: maphash.MakeSeed(), known: map[GroupID]*scanGroup{}}
+	return &scanGroups{hour: now.Add(-time.Hour).UnixMilli(), known: map[GroupID]*scanGroup{}}
 }
 
 type scanGroup struct {
 	Group
 	first, last int64 // epoch ms
-	keys        distinctSketch
+	keys        *hyperloglog.Sketch
 }
 
 // add merges the counts of one fetched batch into the scan's error groups, and resets deltas for reuse.
-func (c *scanGroups) add(deltas []*groupDelta) {
+func (c *scanGroups) add(deltas []*groupDelta, keys []groupKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range deltas {
@@ -78,19 +78,18 @@ func (c *scanGroups) add(deltas []*groupDelta) {
 			g.Sample = s.sample
 		}
 		g.last = max(g.last, s.last)
-		for _, hash := range s.keys {
-			g.keys.add(hash)
-		}
 		s.count = 0
 		s.recent = 0
-		s.keys = s.keys[:0]
-		s.below = g.keys.below
+		s.total = g
+	}
+	for _, k := range keys {
+		k.group.total.keys.Insert(k.key)
 	}
 }
 
 // newGroup creates an error group. Once there are maxScanGroups, it returns the catch-all group instead.
 func (c *scanGroups) newGroup(s *groupDelta) *scanGroup {
-	g := &scanGroup{first: s.first, last: s.last, Group: Group{
+	g := &scanGroup{first: s.first, last: s.last, keys: NewKeySketch(), Group: Group{
 		ID: s.id, Topic: s.topic, Reason: s.reason, Class: s.class, Pattern: s.pattern, Sample: s.sample, State: GroupOpen,
 	}}
 	if len(c.known) >= maxScanGroups {
@@ -110,7 +109,7 @@ func (c *scanGroups) groups() []Group {
 	all := make([]Group, 0, len(c.known))
 	for _, g := range c.known {
 		g.Open = g.Count
-		g.Keys = g.keys.count()
+		g.Keys = int64(g.keys.Estimate())
 		g.First = timeOf(g.first)
 		g.Last = timeOf(g.last)
 		all = append(all, g.Group)
@@ -121,43 +120,6 @@ func (c *scanGroups) groups() []Group {
 	return all
 }
 
-// sketchSize is how many hashes a distinctSketch keeps. The standard error is 1/sqrt(512), about 4 %.
-const sketchSize = 512
-
-// distinctSketch estimates the number of distinct record keys, as a k-minimum-values sketch. The count is
-// exact up to sketchSize keys.
-type distinctSketch struct {
-	smallest []uint64 // the smallest key hashes so far; unsorted, with duplicates
-	below    uint64   // only hashes below this bound are kept; 0: no bound yet
-}
-
-func (d *distinctSketch) add(hash uint64) {
-	if len(d.smallest) == cap(d.smallest) && len(d.smallest) >= 2*sketchSize {
-		d.compact()
-	}
-	if d.below == 0 || hash < d.below { // Compare only now, because d.compact may have lowered d.below.
-		d.smallest = append(d.smallest, hash)
-	}
-}
-
-func (d *distinctSketch) compact() {
-	slices.Sort(d.smallest)
-	d.smallest = slices.Compact(d.smallest)
-	if len(d.smallest) > sketchSize {
-		d.below = d.smallest[sketchSize]
-		d.smallest = d.smallest[:sketchSize]
-	}
-}
-
-func (d *distinctSketch) count() int64 {
-	d.compact()
-	if d.below == 0 {
-		return int64(len(d.smallest))
-	}
-	const all = 1 << 64
-	return int64(sketchSize * (all / float64(d.below)))
-}
-
 // groupDelta is what one fetched batch of records adds to an error group's counts.
 type groupDelta struct {
 	id                            GroupID
@@ -166,8 +128,13 @@ type groupDelta struct {
 	count, recent int64 // recent counts the records of the last hour
 	first, last   int64 // epoch ms
 	sample        string
-	keys          []uint64 // hashes of record keys, for the estimate of distinct keys
-	below         uint64   // key hashes at or above this bound are not needed to estimate distinct keys; 0: no bound
+	total         *scanGroup // where the last batch was added
+}
+
+// groupKey is the key of a record in the current batch.
+type groupKey struct {
+	group *groupDelta
+	key   []byte
 }
 
 // add counts a record, and reports whether it is the group's first in this batch.
@@ -183,16 +150,11 @@ func (g *groupDelta) add(millis int64, cause string) bool {
 	return g.count == 1
 }
 
-func (g *groupDelta) addKey(hash uint64) {
-	if g.below == 0 || hash < g.below {
-		g.keys = append(g.keys, hash)
-	}
-}
-
 // groupDeltas counts one fetched batch by error group, so that the scan's shared totals are locked only once per batch.
 type groupDeltas struct {
 	total  *scanGroups
 	deltas []*groupDelta
+	keys   []groupKey
 }
 
 func (s *groupDeltas) add(m *matcher, key []byte) {
@@ -205,11 +167,13 @@ func (s *groupDeltas) add(m *matcher, key []byte) {
 		t.group.recent++
 	}
 	if key != nil {
-		t.group.addKey(maphash.Bytes(s.total.seed, key))
+		s.keys = append(s.keys, groupKey{t.group, key})
 	}
 }
 
 func (s *groupDeltas) flush() {
-	s.total.add(s.deltas)
+	s.total.add(s.deltas, s.keys)
 	s.deltas = s.deltas[:0]
+	clear(s.keys) // They point into the batch.
+	s.keys = s.keys[:0]
 }

@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"fmt"
-	"hash/maphash"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,7 +118,7 @@ func TestScanRedactsSensitiveFieldsInErrorMessages(t *testing.T) {
 func TestScanMergesErrorGroupsBeyondMaximumCountIntoOne(t *testing.T) {
 	c := newScanGroups(time.Now())
 	for n := range 2 * maxScanGroups {
-		c.add([]*groupDelta{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}})
+		c.add([]*groupDelta{{id: GroupID(fmt.Sprintf("%016x", n+1)), count: 1}}, nil)
 	}
 	all := c.groups()
 	require.Len(t, all, maxScanGroups+1)
@@ -128,19 +127,41 @@ func TestScanMergesErrorGroupsBeyondMaximumCountIntoOne(t *testing.T) {
 	require.Contains(t, all[0].Pattern, "more than 10000 groups")
 }
 
-func TestEstimateOfDistinctRecordKeysIsWithin25Percent(t *testing.T) {
-	for _, n := range []int{0, 1, 100, sketchSize, 5000, 10_000, 50_000, 100_000} {
-		seed := maphash.MakeSeed()
-		var d distinctSketch
-		for i := range max(3*sketchSize, 2*n) {
-			if n > 0 {
-				d.add(maphash.String(seed, fmt.Sprint(i%n)))
+func TestScanCountsDistinctKeysCloselyAndAlwaysAlike(t *testing.T) {
+	for keys, tolerance := range map[int]float64{1: 0, 100: 0, 1000: 0, 20_000: 0.02} {
+		synctest.Test(t, func(t *testing.T) {
+			d := &fixedTopics{logs: map[string][]*fixedLog{}}
+			for p := range int32(2) { // Both partitions have every key.
+				log := &fixedLog{end: int64(keys)}
+				for n := range log.end {
+					log.records = append(log.records, deadLetter("a-dlq", p, n, time.Now(), fmt.Sprint("order-", n), "Timeout", "no answer"))
+				}
+				d.logs["a-dlq"] = append(d.logs["a-dlq"], log)
 			}
+			count := func() int64 {
+				groups, err := scanner(t, d).Groups(t.Context(), Filter{}, nil)
+				require.NoError(t, err)
+				require.Len(t, groups, 1)
+				return groups[0].Keys
+			}
+
+			got := count()
+
+			require.InEpsilon(t, keys, got, tolerance)
+			require.Equal(t, got, count())
+		})
+	}
+}
+
+func TestKeySketchStaysSmall(t *testing.T) {
+	sketch := NewKeySketch()
+	for n := 1; n <= 100_000; n++ {
+		sketch.Insert(fmt.Append(nil, n))
+		if n%500 == 0 {
+			stored, err := sketch.MarshalBinary()
+			require.NoError(t, err)
+			require.Less(t, len(stored), 5<<10, n)
+			require.InEpsilon(t, n, sketch.Estimate(), 0.05)
 		}
-		if n <= sketchSize {
-			require.EqualValues(t, n, d.count())
-		}
-		require.InEpsilon(t, n+1, d.count()+1, 0.25, "five times the usual error")
-		require.LessOrEqual(t, cap(d.smallest), 4*sketchSize)
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/axiomhq/hyperloglog"
-
 	"delay-scheduler/service/deadletter"
 )
 
@@ -63,17 +61,12 @@ func (c *cause) add(i *deadletter.Incident) {
 	}
 }
 
-// addKeys adds keys to the group's estimate of distinct keys. The estimate is exact up to a few thousand keys,
-// and within two percent above that.
+// addKeys adds keys to the group's estimate of distinct keys.
 func (c *cause) addKeys(keys [][]byte) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	const precision = 12 // a HyperLogLog sketch of at most 4 KiB
-	s, err := hyperloglog.NewSketch(precision, true)
-	if err != nil {
-		return err
-	}
+	s := deadletter.NewKeySketch()
 	if len(c.sketch) > 0 {
 		if err := s.UnmarshalBinary(c.sketch); err != nil {
 			return fmt.Errorf("read the sketch of group %s: %w", c.ID, err)
@@ -83,7 +76,8 @@ func (c *cause) addKeys(keys [][]byte) error {
 		s.Insert(key)
 	}
 	c.Keys = int64(s.Estimate())
-	c.sketch, err = s.MarshalBinary()
+	sketch, err := s.MarshalBinary()
+	c.sketch = sketch
 	return err
 }
 
