@@ -3,13 +3,13 @@ package admin
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -18,16 +18,12 @@ func (g *groups) commitListed(c *config.Config, sent ...int64) {
 	tracker := offset.New(offset.Options{TopicID: g.ids[g.source], Nonce: 1, Fingerprint: 1})
 	for at := range int64(4) {
 		tracker.Read(at, 1000, 7, false)
-		tracker.Due(at, 1000, 7)
+		tracker.Due(at, 1000)
 		if slices.Contains(sent, at) {
-			tracker.Complete(at, 1000, 7)
+			tracker.Complete(at, 1000)
 		}
 	}
-	journal := tracker.Journal()
-	require.Nil(g, journal.NextWrite(4096, 0, time.Hour))
-	tracker.UseExact()
-	e, fits := journal.Encode(4096, nil, 0)
-	require.True(g, fits)
+	e := testcommit.Exact(g, tracker)
 	g.commit(c.Group.ID, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata})
 }
 

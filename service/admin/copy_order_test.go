@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -111,14 +112,14 @@ func (g *groups) produceDelayed(waits ...time.Duration) (commit func(group strin
 		for _, wait := range []time.Duration{0, time.Second} {
 			for at := from; at < int64(len(due)); at++ {
 				if waits[at] == wait {
-					tracker.Due(at, due[at], lane)
+					tracker.Due(at, due[at])
 				}
 			}
 		}
 		for _, at := range sent {
-			tracker.Complete(at, due[at], lane)
+			tracker.Complete(at, due[at])
 		}
-		e := tracker.Encode(4096)
+		e := testcommit.Predicted(g, tracker)
 		g.commit(group, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata})
 	}
 }

@@ -96,14 +96,13 @@ func (g *groups) deliver(c *config.Config, from, to int64, hold *offset.Hold) {
 			continue
 		}
 		tracker.Read(at, 1000, 7, false)
-		tracker.Due(at, 1000, 7)
-		tracker.Complete(at, 1000, 7)
+		tracker.Due(at, 1000)
+		tracker.Complete(at, 1000)
 	}
 	j := tracker.Journal()
 	w := j.NextWrite(limit, 0, time.Hour)
 	require.NoError(g, w.Run(g.Context(), g.log(c), g.source, 0))
 	j.Finish(w)
-	tracker.UseExact()
 	e, fits := j.Encode(limit, nil, 0)
 	require.True(g, fits)
 	g.commit(c.Group.ID, g.source, 0, connection.Committed{Offset: e.Offset, Metadata: e.Metadata, Epoch: offset.EpochOf(0)})

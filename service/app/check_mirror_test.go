@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
 )
@@ -22,7 +23,7 @@ func commitForTopicID(t *testing.T, b testkafka.Broker, group, topic string, id 
 	admin, err := kafkaadmin.New(connection.Options{Brokers: b.Addrs()})
 	require.NoError(t, err)
 	defer admin.Close()
-	metadata := offset.New(offset.Options{TopicID: id, Fingerprint: 1}).Encode(4096).Metadata
+	metadata := testcommit.Empty(offset.Options{TopicID: id, Fingerprint: 1})
 	require.NoError(t, admin.Commit(t.Context(), group, map[string]map[int32]connection.Committed{topic: {0: {Metadata: metadata}}}))
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testcli"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 )
@@ -28,7 +29,7 @@ func holdOverdue(t *testing.T, brokers string, n int64) {
 	}
 	tracker := offset.New(offset.Options{TopicID: topicID(t, brokers, "orders-delay"), Nonce: 1})
 	tracker.SetHold(&offset.Hold{Below: n, Due: due})
-	e := tracker.Encode(4096)
+	e := testcommit.Exact(t, tracker)
 	commit(t, brokers, "g", kadm.Offset{Topic: "orders-delay", At: e.Offset, Metadata: e.Metadata})
 }
 

@@ -37,16 +37,15 @@ func commitWithProgress(t *testing.T, brokers string, rollbackHolds bool) {
 		}})
 		if at > 0 {
 			tracker.Read(at, due, 7, false)
-			tracker.Due(at, due, 7)
+			tracker.Due(at, due)
 		}
 		if at > 0 && at%2 == 0 {
-			tracker.Complete(at, due, 7)
+			tracker.Complete(at, due)
 		}
 	}
 	require.NoError(t, client(t, brokers, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), records...).FirstErr())
 	j := tracker.Journal()
 	j.NextWrite(limit, due, time.Hour)
-	tracker.UseExact()
 	tracker.Postpone(rollbackHolds)
 	w := j.WriteNow(limit, due)
 	require.NoError(t, w.Run(t.Context(), log, "orders-delay", 0))

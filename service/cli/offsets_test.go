@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testcli"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 )
@@ -42,9 +43,9 @@ func TestOffsetsCommandExplainsForeignOrDamagedCommits(t *testing.T) {
 	tracker := offset.New(offset.Options{TopicID: topicID(t, brokers, "paid-delay")})
 	tracker.Read(0, 10, 1, false)
 	tracker.Read(1, 5, 1, false)
-	tracker.Due(1, 5, 1)
-	tracker.Complete(1, 5, 1)
-	ours := tracker.Encode(4096).Metadata
+	tracker.Due(1, 5)
+	tracker.Complete(1, 5)
+	ours := testcommit.Exact(t, tracker).Metadata
 	commit(t, brokers, "g",
 		kadm.Offset{Topic: "orders-delay", Partition: 0, Metadata: "checkpoint of somebody else"},
 		kadm.Offset{Topic: "orders-delay", Partition: 1, Metadata: ours},
@@ -92,12 +93,12 @@ func TestOffsetsCommandShowsLaggingTarget(t *testing.T) {
 		tracker.Read(i, due(i), offset.LaneOf(targetOf(i)), false)
 	}
 	for i := range int64(records) {
-		tracker.Due(i, due(i), offset.LaneOf(targetOf(i)))
+		tracker.Due(i, due(i))
 		if targetOf(i) == "fast" || i < records/2 {
-			tracker.Complete(i, due(i), offset.LaneOf(targetOf(i)))
+			tracker.Complete(i, due(i))
 		}
 	}
-	e := tracker.Encode(4096)
+	e := testcommit.Predicted(t, tracker)
 	commit(t, brokers, "g", kadm.Offset{Topic: "orders-delay", Partition: 0, At: e.Offset, Metadata: e.Metadata})
 
 	args := []string{"offsets", "show", "--brokers", brokers, "--group-id", "g"}

@@ -36,21 +36,25 @@ func Empty(o offset.Options) string {
 
 // Predicted returns a commit that describes the tracker's completed records only by due time, as 1.1.0 does without the progress
 // topic. Each of them must have been passed to Tracker.Due.
-//
-// It is the exact commit with another nonce, which leaves only the fallback valid.
 func Predicted(t testing.TB, tracker *offset.Tracker) offset.Encoded {
 	t.Helper()
-	const prefixLength, nonceAt, sumLength = 4, 24, 4
 	e := Exact(t, tracker)
-	info, err := offset.Inspect(e.Metadata)
+	e.Metadata = AsPredicted(t, e.Metadata)
+	return e
+}
+
+// AsPredicted returns an exact commit's metadata with another nonce, which leaves only the fallback valid.
+func AsPredicted(t testing.TB, metadata string) string {
+	t.Helper()
+	const prefixLength, nonceAt, sumLength = 4, 24, 4
+	info, err := offset.Inspect(metadata)
 	require.NoError(t, err)
 	require.False(t, info.Progress != nil && info.Progress.RollbackHolds, "due times cannot describe the completed records")
 
-	b, err := base64.RawURLEncoding.DecodeString(e.Metadata[prefixLength:])
+	b, err := base64.RawURLEncoding.DecodeString(metadata[prefixLength:])
 	require.NoError(t, err)
 	b = b[:len(b)-sumLength]
 	b[nonceAt+3] ^= 0x80
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
-	e.Metadata = e.Metadata[:prefixLength] + base64.RawURLEncoding.EncodeToString(b)
-	return e
+	return metadata[:prefixLength] + base64.RawURLEncoding.EncodeToString(b)
 }

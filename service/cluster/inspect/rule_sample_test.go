@@ -11,19 +11,13 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 )
 
-func (h *history) commitListed() {
-	j := h.tracker.Journal()
-	require.Nil(h.t, j.NextWrite(4096, 0, time.Hour))
-	h.tracker.UseExact()
-	e, fits := j.Encode(4096, nil, 0)
-	require.True(h.t, fits)
-	h.commit(e)
-}
+func (h *history) commitListed() { h.commit(testcommit.Exact(h.t, h.tracker)) }
 
 func TestCheckCountsPendingRecordsThatNewRulesRefuse(t *testing.T) {
 	b := testkafka.Fake(t)
@@ -47,7 +41,7 @@ func TestCheckCountsPendingRecordsThatNewRulesRefuse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHistory(t, b, c.delays...)
 			if c.predicted {
-				h.commit(h.tracker.Encode(4096))
+				h.commit(testcommit.Predicted(t, h.tracker))
 			} else {
 				h.commitListed()
 			}

@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
@@ -65,8 +66,8 @@ func newHistory(t *testing.T, b testkafka.Broker, delays ...string) *history {
 	}
 	testkafka.Produce(t, b, written...)
 	for _, k := range done {
-		h.tracker.Due(k.Offset, k.Due, lane)
-		h.tracker.Complete(k.Offset, k.Due, lane)
+		h.tracker.Due(k.Offset, k.Due)
+		h.tracker.Complete(k.Offset, k.Due)
 	}
 	return h
 }
@@ -95,7 +96,7 @@ func TestCheckWarnsIfConfigChangeResendsRecords(t *testing.T) {
 		"other delay":             {delays: []string{tomorrow, "1", ""}, change: otherDelay, warns: true},
 		"delays in headers":       {delays: []string{tomorrow, "1", "2"}, change: otherDelay},
 		"nothing above":           {delays: []string{"", "", tomorrow, tomorrow}, change: otherDelay},
-		"listed by a clean stop":  {delays: []string{tomorrow, "1", ""}, listed: true, change: otherDelay},
+		"listed":                  {delays: []string{tomorrow, "1", ""}, listed: true, change: otherDelay},
 		"targets, none refused":   {delays: []string{tomorrow, "1", ""}, change: otherTargets},
 		"targets, one refused":    {delays: []string{tomorrow, tooLong, "1"}, change: otherTargets, warns: true},
 		"targets, one malformed":  {delays: []string{tomorrow, "soon", "1"}, change: otherTargets},
@@ -106,13 +107,11 @@ func TestCheckWarnsIfConfigChangeResendsRecords(t *testing.T) {
 			if c.marked {
 				h.tracker.MarkExtended()
 			}
-			e := h.tracker.Encode(4096)
 			if c.listed {
-				h.tracker.ListAll(true)
-				h.tracker.AllowSkips(true)
-				e, _ = h.tracker.EncodeWhole(4096, func() {})
+				h.commitListed()
+			} else {
+				h.commit(testcommit.Predicted(t, h.tracker))
 			}
-			h.commit(e)
 			c.change(h.config)
 			got := about(findingsOf(t, h.config), preflight.IDChangedRules, h.config.Group.ID)
 			if !c.warns {

@@ -23,33 +23,42 @@ func groupWith(upgraded ...bool) *preflight.Group {
 	return g
 }
 
-func TestMemberFeaturesAreRecheckedAfterRebalance(t *testing.T) {
+func TestMembersAreDescribedAgainAfterRebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var generation atomic.Int32
 		var described atomic.Pointer[preflight.Group]
-		m := NewMembers(config.Default(), func() group.Status { return group.Status{Joined: true, Member: "m", Generation: generation.Load()} })
-		allUseProgress := func() [2]bool {
-			without, known := m.WithoutProgress()
-			return [2]bool{known && without == nil, known}
+		c := config.Default()
+		c.Targets.Limits = []config.TargetLimit{{Topics: []string{"sms"}, Rate: 100}}
+		m := NewMembers(c, func() group.Status { return group.Status{Joined: true, Member: "m", Generation: generation.Load()} })
+		describe := func(ids ...string) {
+			g := &preflight.Group{}
+			for _, id := range ids {
+				g.Members = append(g.Members, preflight.Member{ID: id, Subscription: &preflight.Subscription{Limited: []string{"sms"}, LimitedKnown: true}})
+			}
+			described.Store(g)
 		}
-		described.Store(groupWith(true))
-		require.Equal(t, [2]bool{false, false}, allUseProgress())
+		seats := func() []string {
+			names, _, _, _ := m.Seats()
+			return names
+		}
+		describe("m")
+		require.Empty(t, seats())
 		go m.run(t.Context(), time.Minute, func(context.Context) preflight.Group { return *described.Load() })
 		synctest.Wait()
-		require.Equal(t, [2]bool{true, true}, allUseProgress())
+		require.Equal(t, []string{"m"}, seats())
 
 		described.Store(&preflight.Group{Members: make([]preflight.Member, 2)}) // rebalancing
 		generation.Add(1)
 		wait.Sleep(t.Context(), time.Second)
-		require.Equal(t, [2]bool{false, false}, allUseProgress())
+		require.Empty(t, seats())
 		require.Equal(t, 2, m.Size())
-		described.Store(groupWith(true, false))
+		describe("m", "n")
 		wait.Sleep(t.Context(), 2*describeGap)
-		require.Equal(t, [2]bool{false, true}, allUseProgress())
+		require.Equal(t, []string{"m", "n"}, seats())
 
-		described.Store(groupWith(true, true)) // a static member has restarted
+		describe("m", "o") // a static member has restarted
 		wait.Sleep(t.Context(), time.Minute+time.Second)
-		require.Equal(t, [2]bool{true, true}, allUseProgress())
+		require.Equal(t, []string{"m", "o"}, seats())
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/service/cluster/setup"
 )
 
@@ -281,7 +282,7 @@ func TestWhichReaderOfRetryTopicCounts(t *testing.T) {
 		stop(c)
 		tracker := offset.New(offset.Options{TopicID: c.id})
 		tracker.SetHold(hold)
-		c.own = connection.Committed{Metadata: tracker.Encode(4096).Metadata}
+		c.own = connection.Committed{Metadata: testcommit.Exact(t, tracker).Metadata}
 	}
 	for name, tt := range map[string]struct {
 		change     func(*fakeCluster)

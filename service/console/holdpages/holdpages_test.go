@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
 	"delay-scheduler/service/admin"
@@ -64,7 +65,7 @@ func (f *fixture) hold(due int64) {
 	require.NoError(f.t, err)
 	tracker := offset.New(offset.Options{TopicID: topics[0].ID, Nonce: 1})
 	tracker.SetHold(&offset.Hold{Below: 4, Due: due})
-	e := tracker.Encode(4096)
+	e := testcommit.Exact(f.t, tracker)
 	require.NoError(f.t, a.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{"orders-delay": {0: {Offset: e.Offset, Metadata: e.Metadata}}}))
 }
 

@@ -29,9 +29,10 @@ func (f *fixture) withCheckpoint() {
 
 // runUnnoticed runs a member that neither withdraws nor writes a checkpoint.
 func (f *fixture) runUnnoticed() {
-	f.config.Progress.Enabled = "false"
+	usual := f.config.Progress.Topic
+	f.config.Progress.Topic = usual + "-missing"
 	f.runAs("-a")
-	f.config.Progress.Enabled = ""
+	f.config.Progress.Topic = usual
 }
 
 func (f *fixture) checkpoint() progress.ScheduleCheckpoint {
