@@ -56,7 +56,7 @@ func TestInvalidExactlyOnceAndCarrySettingsAreRefused(t *testing.T) {
 		"transaction: {interval: 2s, timeout: 3s}" + once:                      `transaction.interval is "2s" (scheduler.yaml:1): want at most half of transaction.timeout (3s)`,
 		"transaction: {interval: 4s}" + once:                                   `transaction.interval is "4s" (scheduler.yaml:1): want at most a third of group.session_timeout (10s)`,
 		"kafka: {version: 2.4.0}" + once:                                       `kafka.version is "2.4.0" (scheduler.yaml:1): want Kafka version 2.8 or later, such as 3.9, or an empty value`,
-		"commit: {metadata_limit: 255}\nsources: [{topics: [a], carry: true}]": `commit.metadata_limit is "255" (scheduler.yaml:1): want 256 to 32767`,
+		"commit: {metadata_limit: 255}\nsources: [{topics: [a], carry: true}]": `commit.metadata_limit is "255" (scheduler.yaml:1): want 512 to 32767`,
 	} {
 		require.Equal(t, []string{want}, refused(t, text, nil), text)
 	}

@@ -9,31 +9,28 @@ import (
 	"delay-scheduler/delay"
 )
 
-func TestProgressTopicIsUsedUnlessTurnedOff(t *testing.T) {
-	for text, want := range map[string][2]bool{
-		`{}`:                            {true, false},
-		`progress: {enabled: ""}`:       {true, false},
-		`progress: {enabled: true}`:     {true, true},
-		`progress: {enabled: "TRUE"}`:   {true, true},
-		`progress: {enabled: yes}`:      {true, true},
-		`progress: {enabled: off}`:      {false, false},
-		`progress: {enabled: false}`:    {false, false},
-		`commit: {metadata_limit: 511}`: {false, false},
-		`commit: {metadata_limit: 512}`: {true, false},
-	} {
-		c, err := build("f", []byte(text), nil)
-		require.NoError(t, err, text)
-		require.Equal(t, want, [2]bool{c.UsesProgressTopic(), c.RequiresProgressTopic()}, text)
+func TestProgressTopicCannotBeTurnedOff(t *testing.T) {
+	for _, value := range []string{`""`, `true`, `"TRUE"`, `yes`} {
+		c, err := build("f", []byte("progress: {enabled: "+value+"}"), nil)
+		require.NoError(t, err, value)
 		shown, err := build("f", []byte(c.Show()), nil)
-		require.NoError(t, err, text)
-		require.Equal(t, c.Progress, shown.Progress, text)
+		require.NoError(t, err, value)
+		require.Equal(t, c.Progress, shown.Progress, value)
 	}
+	const fix = "the progress topic is required: remove this setting, run scheduler topics create"
+	for _, value := range []string{`false`, `off`, `"FALSE"`} {
+		_, err := build("f", []byte("progress: {enabled: "+value+"}"), nil)
+		require.ErrorContains(t, err, fix, value)
+	}
+	t.Setenv("SCHEDULER_PROGRESS_ENABLED", "false")
+	_, err := Load("", nil)
+	require.ErrorContains(t, err, fix)
 }
 
 func TestInvalidProgressTopicSettingsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`progress: {enabled: maybe}`:                                          "progress.enabled",
-		`{progress: {enabled: true}, commit: {metadata_limit: 511}}`:          "at least 512",
+		`commit: {metadata_limit: 511}`:                                       "want 512 to",
 		`progress: {topic: "a b"}`:                                            "legal topic name",
 		`progress: {topic: a-dlq}`:                                            "a topic of its own",
 		`progress: {topic: __consumer_offsets}`:                               "a topic of its own",

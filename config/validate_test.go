@@ -71,7 +71,7 @@ func TestInvalidSettingErrorShowsItsPathValueAndFix(t *testing.T) {
 		"forward:\n  keep_scheduling_headers: true":                         `forward.keep_scheduling_headers is "true" (scheduler.yaml:2): want false, since sources[1] is a retry source, where left-over headers would count as new requests`,
 		"commit: {interval: 4s}":                                            `commit.interval is "4s" (scheduler.yaml:1): want at most a third of group.session_timeout (10s)`,
 		"commit: {interval: 3s}\ngroup: {rebalance_timeout: 6s}":            `commit.interval is "3s" (scheduler.yaml:1): want at most a third of group.rebalance_timeout (6s)`,
-		"commit: {metadata_limit: 100}":                                     `commit.metadata_limit is "100" (scheduler.yaml:1): want 256 to 32767`,
+		"commit: {metadata_limit: 100}":                                     `commit.metadata_limit is "100" (scheduler.yaml:1): want 512 to 32767`,
 		"clock: {max_skew: 0s}":                                             `clock.max_skew is "0s" (scheduler.yaml:1): want 1s to 1d`,
 		"dead_letters: {topics: [__x]}":                                     `dead_letters.topics[0] is "__x" (scheduler.yaml:1): an internal topic (__*) has no dead letters`,
 		"dead_letters: {topics: [a-dlq, a-retry]}":                          `dead_letters.topics[1] is "a-retry" (scheduler.yaml:1): want a topic that is not a source`,
