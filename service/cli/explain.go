@@ -181,7 +181,7 @@ func whenDeadLettered(e *admin.Explanation) string {
 	case e.Due == nil:
 		return "at once"
 	case e.Expires != nil && e.DueMS > e.ExpiresMS:
-		return "as soon as it is read, or without the progress topic at " + terminal.Timestamp(*e.Due)
+		return "as soon as it is read"
 	}
 	return "at " + terminal.Timestamp(*e.Due)
 }

@@ -148,7 +148,7 @@ func TestSchedulesAndProgressTopicWorkOnEventHubs(t *testing.T) {
 		awaitLog(member, "this member can use the progress topic")
 		m.awaitRun()
 		m.requireNotCritical()
-		require.NotContains(m, member.errOut.String(), "working without the progress topic")
+		require.NotContains(m, member.errOut.String(), "the progress topic cannot be used")
 		require.NotContains(m, m.finding(preflight.IDRetention, "orders-delay").Do, "grant")
 	})
 }

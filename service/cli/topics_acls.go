@@ -35,10 +35,9 @@ only to expand patterns that an ACL cannot express, such as *-delay. Nothing is 
 
 The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids and
 DescribeConfigs on the written topics. Sources need Write and DescribeConfigs unless carry is false.
-The progress topic needs Create only with group.create_topics. Its other ACLs are printed even if it
-is turned off, because members use it as long as a commit refers to it. The status topic needs the
-same ACLs, unless status.enabled is false. schedules.topics adds the schedule topics, their consumer
-group, and Write on the sources that get their runs.
+The progress topic needs Create only with group.create_topics. The status topic needs the same ACLs,
+unless status.enabled is false. schedules.topics adds the schedule topics, their consumer group, and
+Write on the sources that get their runs.
 
 --pause=false leaves out the state topic: a scheduler without access to it ignores pauses.
 Add --changes for the whole console and API: cancels, pauses, decisions on held records, and replays

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/internal/testing/testcli"
@@ -28,7 +29,7 @@ func progressFinding(t *testing.T, args ...string) preflight.Finding {
 	return findings[i]
 }
 
-func TestTopicsCreateSucceedsIfOptionalProgressTopicIsDenied(t *testing.T) {
+func TestTopicsCreateAndCheckFailIfProgressTopicCannotBeCreated(t *testing.T) {
 	t.Parallel()
 	for _, code := range []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.PolicyViolation} {
 		fake := testkafka.Fake(t)
@@ -38,22 +39,32 @@ func TestTopicsCreateSucceedsIfOptionalProgressTopicIsDenied(t *testing.T) {
 			resp.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: progressTopic, ErrorCode: code.Code}}
 			return resp, nil, req.(*kmsg.CreateTopicsRequest).Topics[0].Topic == progressTopic
 		})
-		brokers, required := "--brokers="+fake.Addrs()[0], "--set=progress.enabled=true"
+		brokers := "--brokers=" + fake.Addrs()[0]
 		create := []string{"topics", "create", brokers, wildcardSources, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
-		r := testcli.RequireOK(t, scheduler(t, create...))
-		require.Contains(t, r.Stdout, "left out "+progressTopic)
-		require.Contains(t, r.Stdout, "all required topics exist")
-		require.Equal(t, command.ExitFailure, scheduler(t, append(create, required)...).Code)
-		require.Equal(t, preflight.Warn, progressFinding(t, brokers).Severity)
-		require.Equal(t, preflight.Fail, progressFinding(t, brokers, required).Severity)
+		r := scheduler(t, create...)
+		require.Equal(t, command.ExitFailure, r.Code)
+		require.Contains(t, r.Stderr, progressTopic)
+		require.Equal(t, preflight.Fail, progressFinding(t, brokers).Severity)
 	}
+}
+
+func TestTopicsCreateAndCheckNameTheACLOfAForbiddenProgressTopic(t *testing.T) {
+	t.Parallel()
+	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders"))
+	fake.Fault(kfake.Fault{Topic: progressTopic, Err: kerr.TopicAuthorizationFailed, Count: -1})
+	brokers := "--brokers=" + fake.Addrs()[0]
+	r := scheduler(t, "topics", "create", brokers, wildcardSources, "--topic=orders", "--yes")
+	require.Equal(t, command.ExitFailure, r.Code)
+	require.Regexp(t, progressTopic+".*grant CREATE", r.Stderr)
+	found := progressFinding(t, brokers)
+	require.Equal(t, preflight.Fail, found.Severity)
+	require.Contains(t, found.Do, "scheduler topics acls")
 }
 
 func TestTopicsCommandCreatesAndFixesProgressTopic(t *testing.T) {
 	t.Parallel()
 	brokers := "--brokers=" + broker(t, "small")
 	create := []string{"topics", "create", brokers, wildcardSources, "--topic=orders", "--partitions=1", "--replication=1", "--yes"}
-	require.NotContains(t, testcli.RequireOK(t, scheduler(t, append(create, "--set=progress.enabled=false")...)).Stdout, progressTopic)
 	require.Contains(t, progressFinding(t, brokers).Found, "a member creates it")
 	require.Contains(t, progressFinding(t, brokers, "--set=group.create_topics=false").Found, "does not exist, and", "the first check created nothing")
 	require.Contains(t, testcli.RequireOK(t, scheduler(t, create...)).Stdout, "created "+progressTopic)

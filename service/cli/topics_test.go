@@ -187,9 +187,8 @@ func TestTopicsPlanAndACLsUseCustomTopicNamesFromConfig(t *testing.T) {
 	require.Contains(t, strings.Join(strings.Fields(scheduler(t, append([]string{"check"}, args...)...).Stdout), " "), "the topic is a source's business_topic, but does not exist")
 }
 
-// After the progress topic is disabled, a scheduler still writes to it until none of its commits depends on the topic.
-func TestACLsGrantWriteEvenIfProgressTopicIsDisabled(t *testing.T) {
-	t.Setenv("SCHEDULER_PROGRESS_ENABLED", "false")
+func TestACLsGrantCreateOnProgressTopicOnlyIfMembersCreateIt(t *testing.T) {
+	t.Setenv("SCHEDULER_GROUP_CREATE_TOPICS", "false")
 	r := testcli.RequireOK(t, scheduler(t, "topics", "acls", "--brokers", "kafka-1:9092", "--principal", "User:scheduler", "--topic", "orders"))
 	require.Contains(t, r.Stdout, "--operation Write --topic __orders-scheduler-progress ")
 	require.NotContains(t, r.Stdout, "--operation Create --topic __orders-scheduler-progress")

@@ -241,7 +241,7 @@ type Subscription struct {
 	Rules  map[string]string // hashes of the member's settings, as in Settings.Rules; empty if it announces none
 	// Upgraded means that the member announces that it reads every commit format and obeys cancels, expiry, pauses and rate limits.
 	Upgraded bool
-	// Progress means that the member can use the progress topic.
+	// Progress means that the member uses the progress topic, as all do after 1.1.0.
 	Progress bool
 	// Partitions is the number of partitions assigned to the member.
 	Partitions int

@@ -33,17 +33,12 @@ func TestUnusableProgressTopicIsReportedOnce(t *testing.T) {
 		"WRITE":     func(p *ProgressTopic) { p.Rights.Operations = []string{opRead} },
 	} {
 		f := withProgress()
-		f.Group.Members[0].Subscription.Progress = false
 		change(f.Progress)
-		for _, want := range []Severity{Warn, Fail} {
-			f.Progress.Required = want == Fail
-			got := problems(f)
-			require.Len(t, got, 1, found)
-			require.Equal(t, want, got[0].Severity, found)
-			require.Contains(t, got[0].Found, found)
-		}
-		f.Progress.Required, f.Progress.Off = false, "progress.enabled: false"
-		require.Empty(t, problems(f), found)
+		got := problems(f)
+		require.Len(t, got, 1, found)
+		require.Equal(t, Fail, got[0].Severity, found)
+		require.Contains(t, got[0].Found, found)
+		require.Regexp(t, "scheduler topics (create|acls)|set max.message.bytes", got[0].Do, found)
 	}
 }
 
@@ -78,7 +73,7 @@ func TestCheckReportsProgressTopicProblems(t *testing.T) {
 		"one replica":       {replicas(1), Warn, "one replica", "3 replicas"},
 		"fewer replicas":    {replicas(2), Warn, "orders-delay has 3", "add replicas"},
 		"no leader":         {func(f *Facts) { f.Progress.Partitions[0].Leader = false }, Fail, "no leader", "restart"},
-		"member without it": {func(f *Facts) { f.Group.Members[0].Subscription.Progress = false }, Warn, `1 of 1 members do not ("two"`, "progress.enabled: false"},
+		"member without it": {func(f *Facts) { f.Group.Members[0].Subscription.Progress = false }, Warn, `1 of 1 members run an earlier release without the progress topic ("two"`, "progress.enabled: false"},
 		"gone":              {commits(CommitProgress{Exact: true, LoadErr: "deleted", Gone: true}), Fail, both + "are lost (deleted)", "offsets show"},
 		"unreadable":        {commits(CommitProgress{Exact: true, LoadErr: "denied"}), Fail, both + "cannot be read (denied)", "READ"},
 		"slow":              {commits(CommitProgress{Exact: true, LoadErr: "late", Unfinished: true}), Unknown, both, "--timeout"},

@@ -187,8 +187,7 @@ func OtherGroupsRule() AccessRule {
 	return AccessRule{Resource{"group", "*", literal}, "Describe", "other scheduler groups on the same sources are detected, so that no record is delivered twice"}
 }
 
-// progressRules returns a member's ACLs on the progress topic. They are needed even with
-// progress.enabled: false, because a member uses the topic as long as a commit refers to it.
+// progressRules returns a member's ACLs on the progress topic.
 func (r AccessRequest) progressRules() (rules []AccessRule) {
 	why := "the progress topic stores which records are complete, so that a restart repeats none"
 	operations := []string{"Read", "Write", "DescribeConfigs"}
