@@ -28,7 +28,7 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 	defer cancel()
 	var running errgroup.Group
 	running.SetLimit(parallelScans)
-	scans := map[*preflight.Source][]*scan{}
+	scans := map[*preflight.Source][]*riskCount{}
 	for i := range g.facts.Sources {
 		s := &g.facts.Sources[i]
 		source := g.sources.Of(s.Name)
@@ -38,7 +38,7 @@ func (g *gatherer) scanPending(ctx context.Context) error {
 		}
 		for _, oldest := range s.Pending {
 			own := g.ownCommitOf(s.Name, oldest.Partition)
-			one := newScan(SourcePartition{
+			one := newRiskCount(SourcePartition{
 				Topic: s.Name, TopicID: g.states[s.Name].ID, ID: oldest.Partition, End: own.end,
 				Source: source, Commit: own.set, Progress: g.progressOf(scanning, s.Name, oldest.Partition),
 			}, retention)
@@ -76,7 +76,7 @@ func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, reten
 
 // useScans adds the results of reading a source's partitions to s. It also replaces each partition's entry in
 // s.Pending with the oldest record that is not cancelled, or removes the entry if there is none.
-func (g *gatherer) useScans(s *preflight.Source, scans []*scan) {
+func (g *gatherer) useScans(s *preflight.Source, scans []*riskCount) {
 	var pending []preflight.Pending
 	for k, one := range scans {
 		s.Risks = append(s.Risks, one.risk)
@@ -107,15 +107,15 @@ type SourcePartition struct {
 // Risk reads the partition's records from a stream, and counts those that a retention would delete before they are due.
 // It never counts too few, so a retention may be lowered on its result.
 func (p SourcePartition) Risk(ctx context.Context, stream kafkaio.Stream, retention time.Duration) preflight.Risk {
-	s := newScan(p, retention)
+	s := newRiskCount(p, retention)
 	s.upperBound = true
 	s.run(ctx, stream)
 	return s.risk
 }
 
-// scan looks for records in one partition that Kafka may delete before they are due. It counts only records that are not due yet,
+// riskCount looks for records in one partition that Kafka may delete before they are due. It counts only records that are not due yet,
 // so it need not ask the commit which records were sent.
-type scan struct {
+type riskCount struct {
 	SourcePartition
 
 	parser    *delay.Parser
@@ -129,18 +129,18 @@ type scan struct {
 	atRisk uncancelled[int64]             // the delays of the records that retention could delete before they are due
 
 	risk   preflight.Risk
-	oldest *preflight.Pending // the oldest uncancelled record; valid only after scan.finish
+	oldest *preflight.Pending // the oldest uncancelled record; valid only after finish
 }
 
-func newScan(p SourcePartition, retention time.Duration) *scan {
+func newRiskCount(p SourcePartition, retention time.Duration) *riskCount {
 	reader := sourcelog.Reader{TopicID: p.TopicID, Readings: p.Commit.Readings(p.Source.NamesPerKey, p.End)}
-	return &scan{
+	return &riskCount{
 		SourcePartition: p, parser: reader.NewParser(p.Topic, p.Source.Rules), reader: reader,
 		retention: retention, now: wall.Now().UnixMilli(), risk: preflight.Risk{Partition: p.ID},
 	}
 }
 
-func (s *scan) run(ctx context.Context, stream kafkaio.Stream) {
+func (s *riskCount) run(ctx context.Context, stream kafkaio.Stream) {
 	s.risk.Err = readStream(ctx, stream, func(rec *delay.Record) bool {
 		s.add(rec)
 		return true
@@ -176,7 +176,7 @@ func readStream(ctx context.Context, stream kafkaio.Stream, yield func(*delay.Re
 	return ""
 }
 
-func (s *scan) add(rec *delay.Record) {
+func (s *riskCount) add(rec *delay.Record) {
 	effect := s.reader.EffectOf(rec)
 	isOwnCopy := effect.Copy && !effect.Misplaced
 	verdict, judged := s.Commit.VerdictOn(rec.Offset)
@@ -211,14 +211,14 @@ func (s *scan) add(rec *delay.Record) {
 	}
 }
 
-func (s *scan) count(wait int64) {
+func (s *riskCount) count(wait int64) {
 	s.risk.Records++
 	s.risk.DelayMillis = max(s.risk.DelayMillis, wait)
 }
 
 // finish counts the records that Kafka may delete before they are due, and frees the scan's memory. If the partition
 // was not read to its end, records with a delay-name are not counted, because the unread part may cancel them.
-func (s *scan) finish() {
+func (s *riskCount) finish() {
 	for _, r := range s.atRisk.records {
 		if s.risk.Err == "" || r.name == (sourcelog.Name{}) {
 			s.count(r.value)

@@ -52,7 +52,7 @@ func (r *Reader) load(ctx context.Context, span time.Duration, each func(Entry))
 
 // scanTail reads the end of the topic, as far back as a checkpoint and the span of time. It returns nil if the whole topic must
 // be read instead.
-func (r *Reader) scanTail(ctx context.Context, span time.Duration) (*scan, error) {
+func (r *Reader) scanTail(ctx context.Context, span time.Duration) (*digest, error) {
 	if r.id == (offset.TopicID{}) {
 		return nil, nil
 	}
@@ -74,11 +74,11 @@ func (r *Reader) scanTail(ctx context.Context, span time.Duration) (*scan, error
 	return nil, nil
 }
 
-func (r *Reader) scanFrom(ctx context.Context, from int64) (*scan, error) {
+func (r *Reader) scanFrom(ctx context.Context, from int64) (*digest, error) {
 	if err := r.seek(from); err != nil {
 		return nil, err
 	}
-	s := &scan{changes: changes{}, reports: map[string]*delay.Record{}}
+	s := &digest{changes: changes{}, reports: map[string]*delay.Record{}}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no record has arrived for %v", stallTimeout)) })
@@ -94,8 +94,8 @@ func (r *Reader) scanFrom(ctx context.Context, from int64) (*scan, error) {
 	}
 }
 
-// scan collects what a load needs from a range of the topic. Nearly all records are outdated reports, which it does not parse.
-type scan struct {
+// digest collects what a load needs from a range of the topic. Nearly all records are outdated reports, which it does not parse.
+type digest struct {
 	changes        changes
 	reports        map[string]*delay.Record // each writer's last report
 	checkpointed   delay.Record             // the last report with a checkpoint
@@ -111,7 +111,7 @@ var (
 	checkpointField = []byte(`"checkpoint":{"topic_id":`)
 )
 
-func (s *scan) add(rec *delay.Record) {
+func (s *digest) add(rec *delay.Record) {
 	s.records++
 	s.oldest = cmp.Or(s.oldest, rec.Timestamp)
 	s.newest = rec.Timestamp
@@ -150,7 +150,7 @@ func copyReport(to, from *delay.Record) {
 }
 
 // forgetOldWriters drops the older half of the reports if there are maxWriters.
-func (s *scan) forgetOldWriters() {
+func (s *digest) forgetOldWriters() {
 	if len(s.reports) < maxWriters {
 		return
 	}
@@ -159,7 +159,7 @@ func (s *scan) forgetOldWriters() {
 	maps.DeleteFunc(s.reports, func(_ string, rec *delay.Record) bool { return rec.Offset < middle })
 }
 
-func (s *scan) parse(rec *delay.Record) (e Entry, ok bool) {
+func (s *digest) parse(rec *delay.Record) (e Entry, ok bool) {
 	e, err := Parse(rec)
 	if err != nil && s.bad == nil {
 		s.bad = &badRecord{rec.Offset, err}
@@ -168,7 +168,7 @@ func (s *scan) parse(rec *delay.Record) (e Entry, ok bool) {
 }
 
 // checkpoint decodes the last checkpoint in the range.
-func (s *scan) checkpoint(id offset.TopicID) (below int64, earlier changes, ok bool) {
+func (s *digest) checkpoint(id offset.TopicID) (below int64, earlier changes, ok bool) {
 	e, err := Parse(&s.checkpointed)
 	if err != nil {
 		return 0, nil, false
@@ -177,7 +177,7 @@ func (s *scan) checkpoint(id offset.TopicID) (below int64, earlier changes, ok b
 }
 
 // entries returns the pauses, resumes and reports in the order of their offsets.
-func (s *scan) entries() (entries []Entry) {
+func (s *digest) entries() (entries []Entry) {
 	for _, c := range s.changes {
 		if c.Resumed.IsZero() {
 			entries = append(entries, c.Entry)
