@@ -30,7 +30,7 @@ PARALLEL ?= $(if $(RACE),3,4)
 BENCH ?=
 # SCREENSHOTS is a directory for pictures of every page: make test-ui SCREENSHOTS=/tmp/console
 SCREENSHOTS ?=
-# PART (1 to 8) narrows `make chaos`: make chaos PART=2
+# PART (1 to 7) narrows `make chaos`: make chaos PART=2
 PART ?= all
 # SEED is the seed of every randomised test. It is pinned, except in the targets that explore.
 ifneq ($(origin SEED),command line)
@@ -114,7 +114,7 @@ help: ## List the targets
 	@echo
 	@echo "  KAFKA_VERSION=3.9.1 make test-integration    on another version of Apache Kafka"
 	@echo "  make test PKG=./bucket RUN=F01               some packages, some tests"
-	@echo "  make chaos PART=2 SEED=7                     one of its eight parts, with a given seed"
+	@echo "  make chaos PART=2 SEED=7                     one of its seven parts, with a given seed"
 	@echo "  SOAK_MINUTES=1 make soak                     a short one, for trying; SOAK_RATE, SOAK_SEED"
 
 # Without -trimpath, which would compile every dependency a second time beside the tests.

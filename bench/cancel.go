@@ -53,16 +53,10 @@ func (b *bench) cancelled(ctx context.Context) {
 	var largest int
 	during(ctx, func(watching context.Context) { largest = b.cluster.largestMetadata(ctx, watching, p) },
 		func(ctx context.Context) { b.cancelAndDeliver(ctx, p, f.target, victims) })
-	const droppedMetric = "delay_scheduler_completed_set_dropped_records_total"
-	dropped, ok := must(p.Metrics(ctx))[droppedMetric]
-	if !ok {
-		check(errors.New("the scheduler has no metric " + droppedMetric))
-	}
 	delivered := b.cluster.read(ctx, f.target)
 	unwanted, missing := victims.check(delivered.copies(n))
 	name := fmt.Sprintf("cancel %d %% of %s", cancelledPercent, short(n))
 	b.report.judge(goalMetadata, valueFigure(name+": largest commit metadata", wholeBytes, float64(largest)))
-	b.report.zero(name+": dropped from commits", int(dropped))
 	b.report.zero(name+": cancelled and delivered", unwanted)
 	reportFaults(b.report, name, faults{early: delivered.faults(n).early, missing: missing})
 }

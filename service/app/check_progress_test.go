@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/setup"
 )
 
 // scatter writes a random mix of due and pending records, too many for a small commit to list, and returns how many are due. The
@@ -34,6 +37,30 @@ func scatter(t *testing.T, b testkafka.Broker) (due int) {
 	return due
 }
 
+// commitPredicted writes a pending record and a sent one, and the commit of 1.1.0 without the progress topic.
+func commitPredicted(t *testing.T, b testkafka.Broker, c *config.Config) {
+	t.Helper()
+	sources, err := setup.NewSources(c)
+	require.NoError(t, err)
+	admin := testkafka.Admin(t, b)
+	topics, err := admin.ListTopics(t.Context(), "a-delay")
+	require.NoError(t, err)
+	written := time.Now().Add(-time.Minute)
+	target := kgo.RecordHeader{Key: "target-topic", Value: []byte("a")}
+	testkafka.Produce(t, b,
+		&kgo.Record{Topic: "a-delay", Timestamp: written, Headers: []kgo.RecordHeader{target, {Key: "delay-ms", Value: []byte("86400000")}}},
+		&kgo.Record{Topic: "a-delay", Timestamp: written, Headers: []kgo.RecordHeader{target}})
+	tracker := offset.New(offset.Options{TopicID: offset.TopicID(topics["a-delay"].ID), Fingerprint: sources.Of("a-delay").Fingerprint})
+	due := written.Add(c.Sources[0].Delay).UnixMilli()
+	tracker.Read(0, written.Add(24*time.Hour).UnixMilli(), offset.LaneOf("a"), false)
+	tracker.Read(1, due, offset.LaneOf("a"), true)
+	tracker.Due(1, due)
+	tracker.Complete(1, due)
+	var commits kadm.Offsets
+	commits.Add(kadm.Offset{Topic: "a-delay", LeaderEpoch: -1, Metadata: testcommit.Predicted(t, tracker).Metadata})
+	require.NoError(t, admin.CommitAllOffsets(t.Context(), c.Group.ID, commits))
+}
+
 // Each step of this test does what the check command advised in the step before.
 func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 	t.Parallel()
@@ -42,9 +69,9 @@ func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 		b.CreateTopic(topic, 1, nil)
 	}
 	group := testkafka.UniqueName(t)
-	with := func(delay time.Duration, progress string) *config.Config {
+	with := func(delay time.Duration) *config.Config {
 		c := testConfig(t, b.Addrs()...)
-		c.Group.ID, c.Group.InstanceID, c.Sources[0].Delay, c.Progress.Enabled = group, "", delay, progress
+		c.Group.ID, c.Group.InstanceID, c.Sources[0].Delay = group, "", delay
 		c.Group.DeriveInstanceID, c.Commit.Interval, c.Commit.MetadataLimit = false, 20*time.Millisecond, offset.MinProgressLimit
 		return c
 	}
@@ -58,57 +85,46 @@ func TestCheckCommandAdviceAvoidsDuplicatesOnDelaySettingChange(t *testing.T) {
 		require.NoError(t, r.ended())
 	}
 	const before, after = time.Millisecond, 2 * time.Millisecond
-	changed, due := with(after, ""), scatter(t, b)
-	awaitRollbackHolds := func(want bool) {
-		t.Helper()
-		require.Eventually(t, func() bool {
-			info, err := offset.Inspect(testkafka.Committed(t, b, group, "a-delay")[0].Metadata)
-			holds := info.Progress != nil && info.Progress.RollbackHolds
-			return err == nil && holds == want
-		}, waitLimit, 50*time.Millisecond)
-	}
+	changed := with(after)
 
-	r := run(t, with(before, "false"))
-	require.Len(t, testkafka.ReadAll(t, b, "a", due, waitLimit), due)
+	commitPredicted(t, b, with(before))
 	require.Contains(t, await(changed, preflight.IDChangedRules, preflight.Warn).Found, "a-delay/0")
-	b.CreateTopic(changed.ProgressTopic(), 1, nil)
-	await(changed, preflight.IDProgressMembers, preflight.Warn)
-	elsewhere := with(before, "")
-	elsewhere.Progress.Topic = "elsewhere"
-	require.Contains(t, await(elsewhere, preflight.IDRules, preflight.Warn).Found, "in progress.topic")
-	stop(r)
 
-	r = run(t, with(before, ""))
+	due := scatter(t, b)
+	r := run(t, with(before))
 	await(changed, preflight.IDProgressCommits, preflight.Pass)
 	await(changed, preflight.IDProgressMembers, preflight.Pass)
 	await(changed, preflight.IDChangedRules, "")
+	elsewhere := with(before)
+	elsewhere.Progress.Topic = "elsewhere"
+	require.Contains(t, await(elsewhere, preflight.IDRules, preflight.Warn).Found, "in progress.topic")
+	require.Len(t, testkafka.ReadAll(t, b, "a", due, waitLimit), due)
 	stop(r)
 
 	r = run(t, changed)
-	awaitRollbackHolds(true)
-	stop(r)
-
-	r = run(t, with(after, "false"))
-	awaitRollbackHolds(false)
+	require.Eventually(t, func() bool {
+		info, err := offset.Inspect(testkafka.Committed(t, b, group, "a-delay")[0].Metadata)
+		return err == nil && info.Progress != nil && info.Progress.RollbackHolds
+	}, waitLimit, 50*time.Millisecond)
 	stop(r)
 	require.Len(t, testkafka.ReadAll(t, b, "a", due, waitLimit), due)
-
-	r = run(t, changed)
-	await(changed, preflight.IDProgressCommits, preflight.Pass)
-	stop(r)
 	b.DeleteTopic(changed.ProgressTopic())
 	require.Contains(t, await(changed, preflight.IDProgressCommits, preflight.Fail).Found, "a-delay/0 are lost")
 }
 
-func TestMissingProgressTopicIsLoggedOnce(t *testing.T) {
+func TestMissingProgressTopicIsLoggedOnceWithTheFix(t *testing.T) {
+	t.Parallel()
 	b := testkafka.Fake(t)
 	b.CreateTopic("a-delay", 1, nil)
 	c := testConfig(t, b.Addrs()...)
 	c.Group.CreateTopics = false
-	core, logs := observer.New(zap.WarnLevel)
+	core, logs := observer.New(zap.ErrorLevel)
 	r := runWith(t, c, zap.New(core))
-	require.Eventually(t, func() bool { return logs.FilterMessageSnippet("check: ").Len() > 0 }, waitLimit, 10*time.Millisecond)
+	r.awaitNotReady("scheduler topics create")
+	b.CreateTopic(c.ProgressTopic(), 1, nil)
+	r.awaitReady()
 	r.stop()
 	require.NoError(t, r.ended())
-	require.Equal(t, 1, logs.FilterMessageSnippet("progress topic").Len(), "%v", logs.All())
+	require.Equal(t, 1, logs.Len(), "%v", logs.All())
+	require.Contains(t, logs.All()[0].ContextMap()["error"], "scheduler topics create")
 }

@@ -64,7 +64,7 @@ func (w *progressWorld) start() *running {
 	return r
 }
 
-// changeRules changes the source's delay, so that the next process cannot use a predicted commit.
+// changeRules changes the source's delay, so that the next process cannot fall back on a commit's due times.
 func (w *progressWorld) changeRules() { w.c.Sources[0].Delay += time.Second }
 
 // write adds n records, of which a random half is due at once.
@@ -85,8 +85,8 @@ func (w *progressWorld) write(n int) {
 	testkafka.ProduceTo(w.t, w.b, records...)
 }
 
-// settle waits until the members have sent all due records and report the given kind of progress.
-func (w *progressWorld) settle(progress string, members ...*running) {
+// settle waits until the members have sent all due records.
+func (w *progressWorld) settle(members ...*running) {
 	w.t.Helper()
 	awaitNil(w.t, func() error {
 		partitions, pending, read := 0, 0, 0
@@ -96,7 +96,7 @@ func (w *progressWorld) settle(progress string, members ...*running) {
 				return fmt.Errorf("a member has no partition: %+v", st.Health)
 			}
 			for _, p := range st.Partitions {
-				if p.Progress != progress || p.Held != nil {
+				if p.Progress != "exact" || p.Held != nil {
 					return fmt.Errorf("%+v: %+v", st.Health, p)
 				}
 				partitions, pending, read = partitions+1, pending+p.Pending, read+int(p.Position)
@@ -123,7 +123,7 @@ func awaitNil(t *testing.T, check func() error) {
 func (w *progressWorld) begin() *running {
 	r := w.start()
 	w.write(16_000)
-	w.settle("exact", r)
+	w.settle(r)
 	w.awaitChains()
 	return r
 }
@@ -226,7 +226,7 @@ func TestRollingConfigChangeCausesNoDuplicates(t *testing.T) {
 			one, two := w.begin(), w.start()
 			w.forge(w.aRecord(), 5)
 			w.write(4000)
-			w.settle("exact", one, two)
+			w.settle(one, two)
 
 			w.changeRules()
 			w.c.Progress.Topic = w.target + ".progress"
@@ -236,7 +236,7 @@ func TestRollingConfigChangeCausesNoDuplicates(t *testing.T) {
 			w.write(4000)
 			two.stop()
 			two = w.start()
-			w.settle("exact", one, two)
+			w.settle(one, two)
 			w.requireOnce(one, two)
 		})
 	})
@@ -253,11 +253,11 @@ func TestLosingProgressTopicWhileRunningCausesNoDuplicates(t *testing.T) {
 					r := w.begin()
 					lose(w)
 					w.write(n)
-					w.settle("exact", r)
+					w.settle(r)
 					r.stop()
 					w.changeRules()
 					r = w.start()
-					w.settle("exact", r)
+					w.settle(r)
 					w.requireOnce(r)
 				})
 			})
@@ -274,7 +274,7 @@ func TestProgressTopicIsRecreatedDuringShutdown(t *testing.T) {
 	busy := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: kerr.ThrottlingQuotaExceeded, Count: -1})
 	w.deleteTopic()
 	w.write(8000)
-	w.settle("exact", r)
+	w.settle(r)
 	r.awaitTrouble("progress", "")
 	go func() {
 		for r.health.now().Why != "stopping" && wait.Sleep(t.Context(), 10*time.Millisecond) {
@@ -285,7 +285,7 @@ func TestProgressTopicIsRecreatedDuringShutdown(t *testing.T) {
 	r.stop()
 	w.changeRules()
 	r = w.start()
-	w.settle("exact", r)
+	w.settle(r)
 	w.requireOnce(r)
 }
 
@@ -339,13 +339,13 @@ func TestMemberIsDegradedUntilProgressTopicIsReadable(t *testing.T) {
 			r = w.start()
 			r.awaitTrouble("progress", text)
 			end()
-			w.settle("exact", r)
+			w.settle(r)
 			w.requireOnce(r)
 		})
 	}
 }
 
-func TestMemberRunsWithoutAccessToProgressTopic(t *testing.T) {
+func TestRunningMemberOutlastsLossOfAccessToProgressTopic(t *testing.T) {
 	t.Parallel()
 	eachDelivery(t, func(t *testing.T, delivery string) {
 		for text, begin := range map[string]func(*testkafka.FakeCluster, *progressWorld) (end func()){
@@ -365,13 +365,17 @@ func TestMemberRunsWithoutAccessToProgressTopic(t *testing.T) {
 				end := begin(b, w)
 				w.write(8000)
 				r.awaitTrouble("progress", text)
-				w.settle("predicted", r)
-				r.stop()
-				r = w.start()
-				w.write(100)
-				w.settle("predicted", r)
+				r.awaitNotReady(text)
+				if delivery == "at-least-once" { // Exactly-once waits once its commit is full.
+					w.settle(r)
+				}
 				end()
-				w.settle("exact", r)
+				r.awaitReady()
+				w.settle(r)
+				r.stop()
+				w.changeRules()
+				r = w.start()
+				w.settle(r)
 				w.requireOnce(r)
 			})
 		}
@@ -387,10 +391,29 @@ func TestProgressWritesAvoidLeaderlessPartition(t *testing.T) {
 	b.Leaderless(w.c.ProgressTopic(), 0)
 	b.Leaderless(w.c.ProgressTopic(), 1)
 	w.write(8000)
-	w.settle("exact", r)
+	w.settle(r)
 	r.stop()
 	w.changeRules()
 	r = w.start()
-	w.settle("exact", r)
+	w.settle(r)
 	w.requireOnce(r)
+}
+
+func TestRestartDuringOutageOfProgressTopicDelivers(t *testing.T) {
+	t.Parallel()
+	eachDelivery(t, func(t *testing.T, delivery string) {
+		b := testkafka.Fake(t)
+		w := newProgressWorld(t, b, delivery)
+		w.write(20)
+		r := w.start()
+		w.settle(r)
+		r.stop()
+
+		b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets}, Topic: w.c.ProgressTopic(), Err: kerr.NotLeaderForPartition, Count: -1})
+		w.write(20)
+		r = w.start()
+		r.awaitReady()
+		w.settle(r)
+		w.requireOnce(r)
+	})
 }

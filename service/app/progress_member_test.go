@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -31,17 +32,22 @@ func (r *running) stopAtEnd() {
 	})
 }
 
-// awaitProgressTopic waits until the process knows whether its group uses the progress topic.
-func (r *running) awaitProgressTopic(want bool) {
+// awaitProgressTopic waits until the process has joined its group and can use the progress topic.
+func (r *running) awaitProgressTopic() {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
 		p := r.parts.Load()
-		if p == nil {
-			return false
-		}
-		use, known := p.progress.Exact()
-		return known && use == want && p.group.Status().Joined
+		return p != nil && p.progress.Retention() > 0 && p.group.Status().Joined
 	}, waitLimit, 10*time.Millisecond)
+}
+
+// awaitNotReady waits until /readyz fails with a text.
+func (r *running) awaitNotReady(why string) {
+	r.t.Helper()
+	require.Eventually(r.t, func() bool {
+		code, h := r.get("/readyz")
+		return code == http.StatusServiceUnavailable && strings.Contains(h.Why, why)
+	}, waitLimit, 50*time.Millisecond, why)
 }
 
 func hasTopic(t *testing.T, b testkafka.Endpoint, name string) bool {
@@ -55,22 +61,20 @@ func TestMemberCreatesTheProgressTopic(t *testing.T) {
 	b := testkafka.Fake(t, kfake.NumBrokers(3), kfake.SeedTopics(2, "a-delay"))
 	c := testConfig(t, b.Addrs()...)
 	joins := b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.SyncGroup}, Group: c.Group.ID, Observe: true, Count: -1})
-	r := runMember(t, c, zap.NewNop())
-	r.awaitProgressTopic(true)
+	core, logs := observer.New(zap.WarnLevel)
+	r := runMember(t, c, zap.New(core))
+	r.awaitProgressTopic()
+	require.Eventually(t, r.settled, waitLimit, 10*time.Millisecond)
+	require.Empty(t, logs.FilterMessageSnippet("progress").All())
 	require.EqualValues(t, 1, joins.Hits())
 	require.Equal(t, 30*24*time.Hour, r.parts.Load().progress.Retention())
 	topics, err := testkafka.Admin(t, b).ListTopics(t.Context(), c.ProgressTopic())
 	require.NoError(t, err)
 	require.Equal(t, 3, topics[c.ProgressTopic()].Partitions.NumReplicas())
 	require.False(t, hasTopic(t, b, c.StateTopic()))
-
-	off := *c
-	off.Group.InstanceID, off.Progress.Enabled = "two", "false"
-	runMember(t, &off, zap.NewNop())
-	r.awaitProgressTopic(false)
 }
 
-func TestMemberUsesProgressTopicOnceItIsFixed(t *testing.T) {
+func TestMemberWaitsUntilProgressTopicIsFixed(t *testing.T) {
 	t.Parallel()
 	deny := func(keys ...kmsg.Key) func(*testkafka.FakeCluster, *config.Config) func() {
 		return func(b *testkafka.FakeCluster, c *config.Config) func() {
@@ -82,6 +86,9 @@ func TestMemberUsesProgressTopicOnceItIsFixed(t *testing.T) {
 		"grant Create": deny(kmsg.CreateTopics),
 		"grant Write":  deny(kmsg.Produce),
 		"grant Read":   deny(kmsg.Fetch),
+		"scheduler topics create": func(b *testkafka.FakeCluster, c *config.Config) func() {
+			return b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Topic: c.ProgressTopic(), Err: kerr.InvalidReplicationFactor, Count: -1}).Remove
+		},
 		"group.create_topics is false": func(b *testkafka.FakeCluster, c *config.Config) func() {
 			c.Group.CreateTopics = false
 			return func() { b.CreateTopic(c.ProgressTopic(), 1, map[string]string{"cleanup.policy": "compact"}) }
@@ -93,34 +100,31 @@ func TestMemberUsesProgressTopicOnceItIsFixed(t *testing.T) {
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
-			b := testkafka.Fake(t, kfake.SeedTopics(2, "a-delay"))
-			b.CreateTopic("a-dlq", 1, nil)
+			b := testkafka.Fake(t, kfake.SeedTopics(2, "a-delay", "a", "a-dlq"))
 			c := testConfig(t, b.Addrs()...)
 			c.Sources[0].MaxDelay = time.Hour
 			fix := begin(b, c)
-			core, logs := observer.New(zap.WarnLevel)
-			optional := runMember(t, c, zap.New(core))
-			optional.awaitProgressTopic(false)
-			optional.awaitReady()
-			require.Eventually(t, func() bool { return logs.FilterMessageSnippet("check: ").Len() > 0 }, waitLimit, 10*time.Millisecond)
-			require.Empty(t, optional.Status().Health.Degraded)
-			warnings := logs.FilterMessageSnippet(" progress topic").All()
-			require.Len(t, warnings, 1)
-			require.Contains(t, warnings[0].ContextMap()["error"], reason)
-
-			strict := *c
-			strict.Group.InstanceID, strict.Progress.Enabled = "two", "true"
-			required := runMember(t, &strict, zap.NewNop())
+			testkafka.Produce(t, b, &kgo.Record{Topic: "a-delay", Headers: []kgo.RecordHeader{
+				{Key: "target-topic", Value: []byte("a")}, {Key: "delay-ms", Value: []byte("0")},
+			}})
+			first := runMember(t, c, zap.NewNop())
+			first.awaitNotReady(reason)
 			require.Eventually(t, func() bool {
-				code, h := required.get("/readyz")
-				return code == http.StatusServiceUnavailable && strings.Contains(h.Why, reason)
-			}, waitLimit, 100*time.Millisecond)
-			require.Empty(t, required.Status().Partitions)
+				all := first.Status().Partitions
+				return len(all) == 2 && strings.Contains(all[0].Fetch, reason) && strings.Contains(all[1].Fetch, reason)
+			}, waitLimit, 10*time.Millisecond, "the partitions of a new group wait")
+			require.Empty(t, testkafka.Committed(t, b, c.Group.ID, "a-delay"))
+
+			other := *c
+			other.Group.InstanceID = "two"
+			second := runMember(t, &other, zap.NewNop())
+			second.awaitNotReady(reason)
+			require.False(t, second.parts.Load().group.Status().Joined)
 
 			fix()
-			optional.awaitProgressTopic(true)
-			required.awaitProgressTopic(true)
-			required.awaitReady()
+			first.awaitReady()
+			second.awaitReady()
+			require.Len(t, testkafka.ReadAll(t, b, "a", 1, waitLimit), 1)
 		})
 	}
 }
@@ -132,6 +136,6 @@ func TestProgressTopicIsUsedAfterStartupOutage(t *testing.T) {
 	r := runMember(t, testConfig(t, b.Addrs()...), zap.NewNop())
 	require.Eventually(t, func() bool { _, h := r.get("/readyz"); return strings.Contains(h.Why, "kafka.brokers") }, waitLimit, 10*time.Millisecond)
 	b.Proxy(0).Resume()
-	r.awaitProgressTopic(true)
+	r.awaitProgressTopic()
 	require.EqualValues(t, 1, r.parts.Load().group.Status().Generation)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
@@ -147,18 +148,17 @@ func TestCarryContinuesAfterDelaySettingChanges(t *testing.T) {
 	const n = 100
 	w := newTestEnv(t, testkafka.Need(t))
 	w.createForOld()
-	start := func(delay string) *process { // The delay setting is a rule, and rules matter only to predicted progress.
-		return w.start(w.carried("delay: "+delay), "delivery: exactly-once", progressOff)
-	}
+	start := func(delay string) *process { return w.start(w.carried("delay: "+delay), "delivery: exactly-once") }
 	delivered := w.record("delay", "a")
 	delivered.Timestamp = time.Now().Add(-4 * day)
 	w.produce(w.old("a", 4*day, 30*day), delivered)
 	p := start("1s")
 	w.arrived("a", 1, waitTimeout)
 	p.awaitPending(1, waitTimeout)
-	// The first commits have an older format, until the member knows that the whole group can read this one.
 	require.Eventually(t, func() bool { return strings.HasPrefix(w.committed().Metadata, "ds3") }, waitTimeout, 100*time.Millisecond)
-	p.kill()
+	p.stop()
+	last := w.committed()
+	w.commit(last.At, testcommit.AsPredicted(t, last.Metadata)) // The delay setting matters only to the commits of earlier releases.
 	w.stream(n, func(int) *kgo.Record { return w.old("a", 4*day, time.Hour) })
 	w.setRetention(5 * day)
 

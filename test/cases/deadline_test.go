@@ -95,7 +95,7 @@ func TestF71InheritedDeadlineHeaderExpiresOnlyRetries(t *testing.T) {
 func TestF71CommandsWarnIfRecordExpiresBeforeItIsDue(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t, testkafka.Need(t))
-	w.create("delay", "a", "dlq")
+	w.create("delay", "a")
 	run := w.expiryCLI()
 	inAnHour := text("delay-expires-at", millis(time.Now().Add(time.Hour)))
 	out, exit := run("send", "--topic", w.topic("delay"), "--target", w.topic("a"), "--delay", "2h", "--header", inAnHour.Key+"="+string(inAnHour.Value), "x")
@@ -106,8 +106,8 @@ func TestF71CommandsWarnIfRecordExpiresBeforeItIsDue(t *testing.T) {
 		w.order("cancelled", 7_200_000, inAnHour, text("delay-name", "n")), w.cancelOf("n"),
 	)
 
-	// Without the progress topic, the record waits for its due time, and is shown as expired meanwhile.
-	p := w.start("progress: {enabled: false}")
+	// The record waits for its dead-letter topic, and is shown as expired meanwhile.
+	p := w.start()
 	p.awaitPending(2, waitTimeout)
 	out, _ = run("pending", "list")
 	require.Regexp(t, `/0/0 .*pending, expired`, out)
@@ -120,11 +120,8 @@ func TestF71CommandsWarnIfRecordExpiresBeforeItIsDue(t *testing.T) {
 	p.requireBodyContains("/ui/pending?search=1", ">expired<")
 	out, _ = run("pending", "reschedule", "--name", "in time", "--delay", "2h", "--dry-run")
 	require.Contains(t, out, "1 of the 1 matches would be due after their deadline")
-	require.Empty(t, w.all("dlq"))
-	p.stop()
 
-	p = w.start()
-
+	w.create("dlq")
 	w.awaitCommitSum(1)
 	p.awaitPending(1, waitTimeout)
 	w.requireDead("EXPIRED", map[string]string{"too late": "because it is not due until"})

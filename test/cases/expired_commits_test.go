@@ -76,7 +76,7 @@ func runAndStop(l *verifier) *stoppedService {
 	}
 	testkafka.ProduceTo(l.t, l.broker, records...)
 	l.awaitAll("a")
-	l.awaitProgress("exact", stoppedPartitions, members...)
+	l.awaitExact(stoppedPartitions, members...)
 	testkafka.ProduceTo(l.t, l.broker, s.spread(100, "a", 50*time.Second)...)
 	l.settle(stoppedPartitions, 200, members...)
 

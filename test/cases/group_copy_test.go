@@ -110,13 +110,12 @@ func TestCopiedGroupLosesHoldsAndRepeatsNothingThereAndBack(t *testing.T) {
 	})
 }
 
-func TestGroupWithoutProgressTopicIsCopiedThereAndBack(t *testing.T) {
+func TestGroupWhoseProgressFitsItsCommitsIsCopiedThereAndBack(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {
 		l.createWith("delay", 2, nil)
 		l.targets("b")
-		const predicted = "progress: {enabled: false}"
-		a, b := []string{l.groupNamed(""), predicted}, []string{l.groupNamed("-b"), predicted}
+		a, b := []string{l.groupNamed("")}, []string{l.groupNamed("-b")}
 		l.cliWith(a, "targets", "pause", l.topic("b"))
 		run := func(group []string) {
 			p := l.member(group...)
@@ -138,14 +137,14 @@ func TestGroupWithoutProgressTopicIsCopiedThereAndBack(t *testing.T) {
 	})
 }
 
-// The latest delivery is below the watermark, so the two groups' commits do not show which is further.
-func TestGroupIsCopiedBackDuringBacklogWithoutProgressTopic(t *testing.T) {
+// The latest delivery is below the watermark, so due times do not show which group is further.
+func TestGroupIsCopiedBackDuringBacklog(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, l *verifier) {
-		const predicted, backlog = "progress: {enabled: false}", 20
+		const backlog = 20
 		l.createWith("delay", 1, nil)
 		l.targets("b")
-		a, b := []string{l.groupNamed(""), predicted}, []string{l.groupNamed("-b"), predicted}
+		a, b := []string{l.groupNamed("")}, []string{l.groupNamed("-b")}
 		l.cliWith(a, "targets", "pause", l.topic("b"))
 		records := []*kgo.Record{l.delayed("a", 0, time.Second), l.delayed("a", 0, time.Hour), l.delayed("a", 0, 0)}
 		for range backlog {
@@ -189,14 +188,14 @@ func TestGroupHoldsWhatADivergedGroupHasSent(t *testing.T) {
 		p := l.member()
 		l.await(1, "a")
 		l.settle(1, 2, p)
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 		p.stop()
 
 		l.cliWith(other, "targets", "pause", l.topic("a"))
 		l.cliWith(other, "targets", "resume", l.topic("b"))
 		p = l.member(other...)
 		p.awaitDegraded("held", true)
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 		l.cliWith(other, "offsets", "accept", "--overdue", "send", "--yes")
 		l.await(1, "b")
 		p.stop()
@@ -229,7 +228,7 @@ func TestGroupThatOnlyDeadLetteredByNarrowerRulesCausesNoHold(t *testing.T) {
 		}
 		l.awaitAll("dlq")
 		l.settle(1, 6, other)
-		l.awaitProgress("exact", 2, other, p)
+		l.awaitExact(2, other, p)
 		other.stop()
 		l.produce(l.delayed("a", 0, 0))
 		l.await(1, "a")
@@ -305,11 +304,12 @@ func TestStatusReportsTheRunsThatAnExpiredCommitLeavesOut(t *testing.T) {
 		l.create("tick")
 		schedules := []string{fmt.Sprintf("schedules: {topics: [%s]}", l.topic("schedule"))}
 		l.cliWith(schedules, "schedules", "set", "tick", "--target", l.topic("tick"), "--every", "1s", "--missed", "all", "--yes")
-		p := l.member(append(schedules, "progress: {enabled: false}")...) // It leaves no checkpoint.
+		p := l.member(schedules...)
 		l.requireEveryRun("tick")
 		require.False(t, p.degraded("schedule_gap"))
 		p.stop()
 		missed := time.Now().Add(3 * time.Second)
+		l.broker.DeleteTopic(l.progressTopic()) // with the checkpoints
 		_, err := testkafka.Admin(t, l.broker).DeleteGroup(t.Context(), l.name+"-schedules")
 		require.NoError(t, err)
 		<-time.After(time.Until(missed)) // the downtime

@@ -21,19 +21,19 @@ func TestFirstStartOnManagedServices(t *testing.T) {
 	lookups := []kmsg.Key{kmsg.DescribeConfigs, kmsg.ListGroups, kmsg.DescribeCluster, kmsg.ConsumerGroupDescribe}
 	changes := []kmsg.Key{kmsg.CreateTopics, kmsg.IncrementalAlterConfigs}
 	for name, tt := range map[string]struct {
-		service  *testkafka.Service
-		progress string
+		service *testkafka.Service
+		creates bool // the scheduler can create topics
 	}{
-		"MSK Serverless":                       {testkafka.MSKServerless(), "exact"},
-		"Event Hubs":                           {testkafka.EventHubs(), "exact"},
-		"Event Hubs closes at DescribeConfigs": {closing, "exact"},
-		"closes at every lookup":               {&testkafka.Service{ClosesAt: lookups}, "exact"},
-		"closes at changes to topics":          {&testkafka.Service{ClosesAt: changes}, "predicted"},
+		"MSK Serverless":                       {testkafka.MSKServerless(), true},
+		"Event Hubs":                           {testkafka.EventHubs(), true},
+		"Event Hubs closes at DescribeConfigs": {closing, true},
+		"closes at every lookup":               {&testkafka.Service{ClosesAt: lookups}, true},
+		"closes at changes to topics":          {&testkafka.Service{ClosesAt: changes}, false},
 	} {
 		for _, delivery := range []string{atLeastOnce, exactlyOnce} {
 			t.Run(name+"/"+delivery, func(t *testing.T) {
 				b.Proxy(0).Play(tt.service)
-				startAndRestart(newVerifier(t, b, delivery), tt.progress)
+				startAndRestart(newVerifier(t, b, delivery), tt.creates)
 				require.Empty(t, tt.service.Violations())
 			})
 		}
@@ -41,7 +41,7 @@ func TestFirstStartOnManagedServices(t *testing.T) {
 }
 
 // startAndRestart delivers, dead-letters and runs a schedule with the settings of docs/operate/connecting.md#managed-kafka.
-func startAndRestart(l *verifier, progress string) {
+func startAndRestart(l *verifier, creates bool) {
 	l.create("delay", "tick")
 	l.createWith("schedule", 1, map[string]string{"cleanup.policy": "compact", "message.timestamp.type": "LogAppendTime"})
 	settings := []string{
@@ -52,9 +52,9 @@ func startAndRestart(l *verifier, progress string) {
 	invalid := l.ask(l.record("delay", "a", text("delay-ms", "soon")), "dlq", 0)
 	l.produce(l.delayed("a", 0, time.Hour), l.delayed("a", 0, 0), invalid)
 
-	p := l.start(settings...)
+	p := l.startUnready(settings...)
+	require.Equal(l.t, !creates, l.provideProgressTopic(p))
 	l.await(2, "a", "dlq")
-	l.awaitProgress(progress, 1, p)
 	l.cliWith(settings, "schedules", "set", "tick", "--target", l.topic("tick"), "--every", "1s", "--yes")
 	require.NotEmpty(l.t, testkafka.ReadAll(l.t, l.broker, l.topic("tick"), 1, waitTimeout))
 	p.stop()

@@ -9,8 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// These workloads are too irregular for predicted progress to fit in a commit. Without the progress topic, a clean
-// restart repeats their records or stops their partitions.
+// These workloads are too irregular for their progress to fit in a commit, so they need the progress topic.
 
 const smallestBudget = "memory: {budget: 8MiB, max_in_flight: 4MiB}"
 
@@ -44,7 +43,7 @@ func TestF61ChangingRetryLimitResendsNothing(t *testing.T) {
 		}
 		l.createWith("retry", 2, nil)
 		members := []*process{l.member(policy(5, "1d")), l.member(policy(5, "1d"))}
-		l.awaitProgress("exact", 2, members...)
+		l.awaitExact(2, members...)
 		n := many(16_000, 40_000)
 		pending := l.scattered(n, func(pending bool) *kgo.Record {
 			if pending {
@@ -73,7 +72,7 @@ func TestF61AddingSourceTopicResendsNothing(t *testing.T) {
 		l.create("other")
 		one := fmt.Sprintf("sources:\n  - topics: [%s]", l.topic("delay"))
 		members := []*process{l.member(one), l.member(one)}
-		l.awaitProgress("exact", 2, members...)
+		l.awaitExact(2, members...)
 		n := many(16_000, 40_000)
 		pending := l.scattered(n, func(pending bool) *kgo.Record {
 			switch {
@@ -121,7 +120,7 @@ func TestF62RestartWithPauseAndClockSkewResendsNothing(t *testing.T) {
 		l.targets("b")
 		p := l.member()
 		l.pausedBacklog(many(8000, 60_000))
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 
 		p = l.restart(p)
 		l.settle(1, l.asked("far", "b")-1, p)
@@ -147,7 +146,7 @@ func TestF62RestartWithMissingTargetsResendsNothing(t *testing.T) {
 			return l.delayed("a", 0, l.upTo(time.Second))
 		})
 		l.awaitAll("a")
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 
 		p = l.restart(p)
 		l.settle(1, l.asked(missing...), p)
@@ -178,7 +177,7 @@ func TestF62RestartUnderRateLimitResendsNothing(t *testing.T) {
 		p := l.member(settings...)
 		for _, quarters := range []int{1, 2} {
 			l.await(l.asked("b")*quarters/4, "b")
-			l.awaitProgress("exact", 1, p)
+			l.awaitExact(1, p)
 			p = l.restart(p, settings...)
 		}
 		l.awaitAll("a", "b")
@@ -208,7 +207,7 @@ func TestF62RestartWithFullMemoryResendsNothing(t *testing.T) {
 		})
 		l.awaitAll("a")
 		l.settle(1, l.asked("b"), p)
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 
 		p = l.restart(p, smallestBudget)
 		l.cli("targets", "resume", l.topic("b"))

@@ -85,7 +85,7 @@ func TestChaosRequestQuotaOnlySlowsDelivery(t *testing.T) {
 			stop()
 			l.awaitAll("a")
 			l.settle(partitions, 0, first)
-			l.awaitProgress("exact", partitions, first)
+			l.awaitExact(partitions, first)
 			l.finish(0, first)
 			require.Empty(t, l.duplicates())
 		})

@@ -133,7 +133,8 @@ func TestF27ExpiredOffsetsLoseNoPendingRecord(t *testing.T) {
 				again := time.NewTimer(stop)
 				<-again.C
 				require.Empty(t, testkafka.Committed(t, w.broker, w.name, w.topic("delay")), "the offsets have not expired")
-				p = w.start("progress: {enabled: false}")
+				w.broker.DeleteTopic("__" + w.name + "-progress")
+				p = w.start()
 				p.awaitHeld() // without offsets or checkpoints, sent records cannot be told from unsent ones
 			}
 			recs := w.exactly("a", 501, delay+time.Minute, 2*time.Second)

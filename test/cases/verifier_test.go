@@ -224,13 +224,13 @@ func partitionsOf(members []*process) (all []partitionStatus) {
 	return all
 }
 
-// awaitProgress waits until the members own n partitions, all with the given kind of progress: "exact" or "predicted".
-func (l *verifier) awaitProgress(kind string, n int, members ...*process) {
+// awaitExact waits until the members own n partitions, and have loaded their progress.
+func (l *verifier) awaitExact(n int, members ...*process) {
 	l.t.Helper()
 	require.Eventually(l.t, func() bool {
 		all := partitionsOf(members)
-		return len(all) == n && !slices.ContainsFunc(all, func(p partitionStatus) bool { return p.Progress != kind })
-	}, waitTimeout, 50*time.Millisecond, "not %d partitions are %s: %+v", n, kind, lazy(func() any { return fmt.Sprintf("%+v", partitionsOf(members)) }))
+		return len(all) == n && !slices.ContainsFunc(all, func(p partitionStatus) bool { return p.Progress != "exact" })
+	}, waitTimeout, 50*time.Millisecond, "not %d partitions are exact: %+v", n, lazy(func() any { return fmt.Sprintf("%+v", partitionsOf(members)) }))
 }
 
 // settle waits until the members have read their sources and have only n pending records. Any duplicates have been sent
@@ -278,7 +278,7 @@ func (l *verifier) finish(pending int, members ...*process) {
 func (l *verifier) finishExact(partitions, pending int, members ...*process) {
 	l.t.Helper()
 	l.settle(partitions, pending, members...)
-	l.awaitProgress("exact", partitions, members...)
+	l.awaitExact(partitions, members...)
 	l.finish(pending, members...)
 	require.Zero(l.t, len(l.duplicates()), "duplicates")
 	require.Positive(l.t, l.progressRecords(), "the workload is too small to need the progress topic")

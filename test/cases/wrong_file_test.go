@@ -43,7 +43,7 @@ func TestF115TimersOutlastWrongFile(t *testing.T) {
 		}
 		l.produce(timers...)
 		l.settle(1, 40, p)
-		l.awaitProgress("exact", 1, p)
+		l.awaitExact(1, p)
 		p.stop()
 		list := []string{"pending", "list", "-o", "csv"}
 		rows := func(csv string) (found []string) {

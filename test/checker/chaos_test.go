@@ -28,7 +28,7 @@ func cancelsThroughKills(t *testing.T, records int, args ...string) {
 // Records expire while a killed process is away, and when their producer's clock is far behind.
 func TestChaosCancelsSurviveKills(t *testing.T) {
 	cancelsThroughKills(t, 200_000, "-rate", "10000", "-delay", "30s",
-		"-progress", exact, "-pending-cancels", "6", "-skewed", "0.05", "-lateness", "1s", "-varied", "-replay")
+		"-pending-cancels", "6", "-skewed", "0.05", "-lateness", "1s", "-varied", "-replay")
 }
 
 // The records' delay-names overflow the smallest memory budget, so reading stalls before it reaches the cancels.

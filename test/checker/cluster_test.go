@@ -35,7 +35,7 @@ func onCluster(t *testing.T, args ...string) Verdict {
 func TestRecordsOutliveRetentionDespiteFaults(t *testing.T) {
 	for _, delivery := range []string{atLeastOnce, exactlyOnce} {
 		t.Run(delivery, func(t *testing.T) {
-			v := onCluster(t, append(strings.Fields("-n 6000 -rate 1500 -delay 14s -retention 6s -trim -kill 3 -term 1 -freeze 1 -restart 1 -cut 3 -changes 6 -progress exact"), "-delivery", delivery)...)
+			v := onCluster(t, append(strings.Fields("-n 6000 -rate 1500 -delay 14s -retention 6s -trim -kill 3 -term 1 -freeze 1 -restart 1 -cut 3 -changes 6"), "-delivery", delivery)...)
 			require.True(t, v.Kept(), v)
 			require.Positive(t, v.Refused)
 			require.Positive(t, v.Retries)
@@ -58,34 +58,30 @@ const (
 
 // part is one run of make chaos.
 type part struct {
-	delivery, progress string
-	args               string
-	small              bool
-	least              tally
+	delivery string
+	args     string
+	small    bool
+	least    tally
 }
 
 var (
 	carryFaults = tally{Kills: 25, Rebalances: 25, BrokerKills: 7, BrokerStops: 6, Cuts: 13, Freezes: 5}
 
 	parts = []part{
-		{exactlyOnce, exact, carryArgs, false, carryFaults},
-		{atLeastOnce, exact, carryArgs, false, carryFaults},
-		{exactlyOnce, exact, carryArgs, true, carryFaults},
-		{atLeastOnce, exact, carryArgs, true, carryFaults},
-		{exactlyOnce, exact, workloadArgs + " -kill 6 -freeze 2 -restart 3 -cut 5", true, tally{Rolls: 2, Stops: 10, Kills: 4, Freezes: 1, BrokerKills: 1, Cuts: 4}},
-		{atLeastOnce, exact, workloadArgs, true, tally{Rolls: 3, Stops: 12}}, // No duplicate is allowed.
-		{atLeastOnce, exact, workloadArgs + " -kill 6", true, tally{Rolls: 2, Stops: 10, Kills: 4}},
-		{exactlyOnce, predicted, carryArgs, false, carryFaults},
+		{exactlyOnce, carryArgs, false, carryFaults},
+		{atLeastOnce, carryArgs, false, carryFaults},
+		{exactlyOnce, carryArgs, true, carryFaults},
+		{atLeastOnce, carryArgs, true, carryFaults},
+		{exactlyOnce, workloadArgs + " -kill 6 -freeze 2 -restart 3 -cut 5", true, tally{Rolls: 2, Stops: 10, Kills: 4, Freezes: 1, BrokerKills: 1, Cuts: 4}},
+		{atLeastOnce, workloadArgs, true, tally{Rolls: 3, Stops: 12}}, // No duplicate is allowed.
+		{atLeastOnce, workloadArgs + " -kill 6", true, tally{Rolls: 2, Stops: 10, Kills: 4}},
 	}
 )
 
 func (p part) run(t *testing.T) Verdict {
 	t.Helper()
-	// With this much overtime in all eight parts, make chaos still ends within its hour.
-	args := append(strings.Fields(p.args), "-overtime", "2m", "-delivery", p.delivery, "-progress", p.progress)
-	if p.progress == exact {
-		args = append(args, "-changes", "20")
-	}
+	// With this much overtime in all seven parts, make chaos still ends within its hour.
+	args := append(strings.Fields(p.args), "-overtime", "2m", "-delivery", p.delivery, "-changes", "20")
 	if p.small {
 		args = append(args, "-config", smallMemory, "-used", "delay_scheduler_payloads_read_back_total")
 	}
@@ -120,8 +116,8 @@ func TestFullChaos(t *testing.T) {
 				require.Greater(t, v.Waited, (v.Records-v.Overtime)/5, "too few records waited for their targets to prove anything")
 				require.Greater(t, v.Cancelled, v.Records/40, "too few cancels were in time to prove anything")
 			}
-			require.True(t, part.progress != exact || v.Rescheduled > 0, "no release or reschedule was confirmed")
-			require.True(t, part.progress != exact || v.ProgressRecords > 0, "nothing was written to the progress topic")
+			require.Positive(t, v.Rescheduled, "no release or reschedule was confirmed")
+			require.Positive(t, v.ProgressRecords, "nothing was written to the progress topic")
 		})
 	}
 	fmt.Print(table)

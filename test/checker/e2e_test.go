@@ -79,7 +79,7 @@ func TestGracefulStopsCauseNoDuplicates(t *testing.T) {
 func TestRollingRestartWithBacklogResendsNothing(t *testing.T) {
 	t.Parallel()
 	v := checked(t, testkafka.Need(t), testproc.Scheduler(t), strings.Fields("-n 10000 -rate 2000 -delay 4s -size 50 -parts 2 -targets 2 "+
-		"-retries 0.1 -refused 0.02 -named 0.3 -cancel 0.5 -lagging 4 -skewed 0.3 -backlog 10000 -roll 1 -term 1 -changes 4 -progress exact "+
+		"-retries 0.1 -refused 0.02 -named 0.3 -cancel 0.5 -lagging 4 -skewed 0.3 -backlog 10000 -roll 1 -term 1 -changes 4 "+
 		"-retry-lateness 2s -pending-cancels 2 -varied -replay")...)
 	require.True(t, v.Kept(), v)
 	require.Positive(t, v.ProgressRecords)

@@ -50,7 +50,6 @@ type options struct {
 	lagging, backlog      int
 	skewed                float64 // share of records whose producer has a wrong clock
 	rolls, changes        int
-	progress              string
 	pendingCancels        int
 	lateness              time.Duration // max_lateness of the delay topic
 	retryLateness         time.Duration // max_lateness of the retry topic
@@ -60,9 +59,6 @@ type options struct {
 const (
 	atLeastOnce = "at-least-once"
 	exactlyOnce = "exactly-once"
-
-	exact     = "exact"
-	predicted = "predicted"
 )
 
 func parse(args []string) (options, error) {
@@ -117,7 +113,6 @@ func parse(args []string) (options, error) {
 	f.DurationVar(&o.retryLateness, "retry-lateness", 0, "the same for the retry topic")
 	f.BoolVar(&o.varied, "varied", false, "also write values of 1 byte to 300 kB, and use every compression codec in turn")
 	f.BoolVar(&o.replay, "replay", false, "replay the dead letters in the end, and compare them again")
-	f.StringVar(&o.progress, "progress", "", "what every partition must report in the end: exact, or predicted, which also turns the progress topic off")
 	f.BoolVar(&o.jsonOut, "json", false, "print the verdict as JSON")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -167,14 +162,12 @@ func (o options) validateWorkloads() error {
 		return fmt.Errorf("-overtime is %v: use 0 or more", o.overtime)
 	case o.overtime > 0 && (o.rate == 0 || o.attach != ""):
 		return errors.New("-overtime needs a steady workload and the checker's own faults: set -rate, and remove -attach")
-	case o.changes > 0 && (o.progress != exact || o.transaction > 0):
-		return errors.New("-changes needs exact progress and a readable log: set -progress exact, and remove -transaction")
-	case o.progress != "" && o.progress != exact && o.progress != predicted:
-		return fmt.Errorf("-progress is %q: use %s or %s", o.progress, exact, predicted)
+	case o.changes > 0 && o.transaction > 0:
+		return errors.New("-changes needs a readable log: remove -transaction")
 	case o.producerTimes() && (o.retention > 0 || o.transaction > 0):
 		return errors.New("-skewed and -backlog write old timestamps: remove -retention and -transaction")
-	case o.attach != "" && (o.lagging+o.rolls > 0 || o.producerTimes() || o.progress != ""):
-		return errors.New("-attach configures nothing: remove -lagging, -skewed, -backlog, -roll and -progress")
+	case o.attach != "" && (o.lagging+o.rolls > 0 || o.producerTimes()):
+		return errors.New("-attach configures nothing: remove -lagging, -skewed, -backlog and -roll")
 	case o.pendingCancels < 0 || o.lateness < 0 || o.retryLateness < 0:
 		return fmt.Errorf("-pending-cancels is %d, -lateness %v and -retry-lateness %v: use 0 or more", o.pendingCancels, o.lateness, o.retryLateness)
 	case o.pendingCancels > 0 && (o.transaction > 0 || o.pin):

@@ -88,9 +88,6 @@ func (p *process) config() string {
 	if p.o.backlog > 0 {
 		fmt.Fprintf(&b, "targets:\n  limits: [{topics: [check-%s-t%d], rate: %d}]\n", p.run, p.o.limited(), p.o.limit())
 	}
-	if p.o.progress == predicted {
-		b.WriteString("progress:\n  enabled: false\n")
-	}
 	if p.o.delivery == exactlyOnce {
 		// Use a short timeout: a frozen process's open transaction blocks the partition's next owner until it expires.
 		b.WriteString("delivery: exactly-once\ntransaction:\n  timeout: 5s\n")

@@ -9,11 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// awaitProgress waits until the schedulers own at least n partitions, and each stores its progress in the mode that the flag
-// -progress names. It returns "" on success, and on timeout a message with the modes that /v1/status showed.
+// awaitProgress waits until the schedulers own at least n partitions, and have loaded their progress.
+// It returns "" on success, and on timeout a message with what /v1/status showed.
 func (r *run) awaitProgress(ctx context.Context, n int) (why string) {
 	var kinds map[string]int
-	if r.o.progress == "" || await(ctx, readyWait, func() bool {
+	if r.o.attach != "" || await(ctx, readyWait, func() bool {
 		kinds = map[string]int{}
 		for _, p := range r.procs {
 			var status struct{ Partitions []struct{ Progress string } }
@@ -24,16 +24,16 @@ func (r *run) awaitProgress(ctx context.Context, n int) (why string) {
 				kinds[owned.Progress]++
 			}
 		}
-		return len(kinds) == 1 && kinds[r.o.progress] >= n
+		return len(kinds) == 1 && kinds["exact"] >= n
 	}) {
 		return ""
 	}
-	return fmt.Sprintf("the progress of the partitions is %v, and should be %s", kinds, r.o.progress)
+	return fmt.Sprintf("the progress of the partitions is %v, and should be exact", kinds)
 }
 
 // progressRecords counts the records in the group's progress topic, except those that members write only to test the topic.
 func (r *run) progressRecords(ctx context.Context) (n int, err error) {
-	if r.o.progress != exact {
+	if r.o.attach != "" {
 		return 0, nil
 	}
 	topics := []string{"__" + r.groupID() + "-progress"}

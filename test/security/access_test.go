@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
@@ -44,15 +45,15 @@ func newLeast(t *testing.T, b *testkafka.Cluster) (l *least, c *config.Config) {
 	rules, notes, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}})
 	require.NoError(t, err)
 	require.Empty(t, notes)
-	for _, r := range withoutProgress(c, rules) {
+	for _, r := range withoutStatus(c, rules) {
 		l.granted = append(l.granted, access(t, r))
 	}
 	return l, c
 }
 
-// withoutProgress leaves out the rules for the progress and status topics, which delivery does not depend on.
-func withoutProgress(c *config.Config, rules []preflight.AccessRule) []preflight.AccessRule {
-	return slices.DeleteFunc(rules, func(r preflight.AccessRule) bool { return r.Name == c.ProgressTopic() || r.Name == c.StatusTopic() })
+// withoutStatus leaves out the rules for the status topic, which delivery does not depend on.
+func withoutStatus(c *config.Config, rules []preflight.AccessRule) []preflight.AccessRule {
+	return slices.DeleteFunc(rules, func(r preflight.AccessRule) bool { return r.Name == c.StatusTopic() })
 }
 
 // access converts a printed rule to an ACL for the test broker.
@@ -118,9 +119,11 @@ func (l *least) arrivedEverywhere() {
 // stalls and `scheduler check` reports it.
 func printedAccess(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
-	require.Len(t, l.granted, 10)
-	l.granted = slices.DeleteFunc(l.granted, func(a testkafka.Access) bool { // autoCarryAccess checks those for carry.
-		return (a.Topic == l.source() || a.Topic == l.name+"-retry") && a.Operation != kadm.OpRead
+	require.Len(t, l.granted, 14)
+	b.Grant(l.progressAccesses(user)...)
+	l.granted = slices.DeleteFunc(l.granted, func(a testkafka.Access) bool { // autoCarryAccess and progressAccess check these.
+		forCarry := (a.Topic == l.source() || a.Topic == l.name+"-retry") && a.Operation != kadm.OpRead
+		return forCarry || a.Topic == c.ProgressTopic()
 	})
 	require.Len(t, l.granted, 6)
 	b.Grant(l.granted...)
@@ -153,7 +156,7 @@ func printedAccess(t *testing.T, b *testkafka.Cluster) {
 func findsOtherGroup(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	other := l.name + "-second"
 	var commits kadm.Offsets
-	commits.Add(kadm.Offset{Topic: l.source(), LeaderEpoch: -1, Metadata: offset.New(offset.Options{Fingerprint: 7}).Encode(4096).Metadata})
+	commits.Add(kadm.Offset{Topic: l.source(), LeaderEpoch: -1, Metadata: testcommit.Empty(offset.Options{Fingerprint: 7})})
 	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), other, commits))
 	client, err := setup.Admin(c)
 	require.NoError(t, err)

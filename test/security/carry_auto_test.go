@@ -30,7 +30,7 @@ func autoCarryAccess(t *testing.T, b *testkafka.Cluster) {
 			rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{})
 			require.NoError(t, err)
 			var printed []testkafka.Access
-			for _, r := range withoutProgress(c, rules) {
+			for _, r := range withoutStatus(c, rules) {
 				printed = append(printed, access(t, r))
 			}
 			i := slices.IndexFunc(printed, func(a testkafka.Access) bool { return isSource(a) && a.Operation == operation })

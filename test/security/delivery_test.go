@@ -88,11 +88,11 @@ func newCarrying(t *testing.T, b *testkafka.Cluster) (w *world, c *config.Config
 	rules, notes, err := admin.Access(t.Context(), c, admin.AccessOptions{})
 	require.NoError(t, err)
 	require.Empty(t, notes)
-	for _, r := range withoutProgress(c, rules) {
+	for _, r := range withoutStatus(c, rules) {
 		printed = append(printed, access(t, r))
 	}
 	require.Subset(t, printed, w.accesses(user))
-	require.Len(t, printed, len(w.accesses(user))+5, "DescribeConfigs on the two written topics matters only while a broker fails")
+	require.Len(t, printed, len(w.accesses(user))+6, "DescribeConfigs on the two written topics matters only while a broker fails")
 	return w, c, printed
 }
 

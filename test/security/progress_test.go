@@ -21,6 +21,7 @@ import (
 // progressAccess starts without the ACLs of the progress topic, and then grants those that are printed.
 func progressAccess(t *testing.T, b *testkafka.Cluster) {
 	w := newWorld(t, b, user)
+	b.Revoke(w.progressAccesses(user)...)
 	c := w.settings(logins)
 	c.Targets.Allow, c.Commit.MetadataLimit, c.Commit.Interval = []string{w.target()}, offset.MinProgressLimit, 50*time.Millisecond
 	operator := *c
@@ -39,18 +40,24 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 
 	found := progressFindings(t, c)
 	require.Len(t, found, 1)
-	require.Equal(t, preflight.Warn, found[preflight.IDProgress].Severity)
-	plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: w.name})
-	require.NoError(t, err, "the chart's Job must still succeed")
-	require.Contains(t, strings.Join(plan.Notes, "\n"), c.ProgressTopic()+" is left out")
+	require.Equal(t, preflight.Fail, found[preflight.IDProgress].Severity)
+	_, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: w.name})
+	require.ErrorContains(t, err, c.ProgressTopic())
+	require.ErrorContains(t, err, "grant CREATE")
 	read := testkafka.Access{User: user, Topic: c.ProgressTopic(), Operation: kadm.OpRead}
 	b.Grant(read)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "CREATE on it is not allowed")
 
-	grant(user, admin.AccessOptions{})
+	create := testkafka.Access{User: user, Topic: c.ProgressTopic(), Operation: kadm.OpCreate}
+	b.Grant(create)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "a member creates it")
+	b.Revoke(create, read)
+
 	due := w.scatter()
 	p := w.run(c)
+	p.unready("scheduler topics acls")
+	grant(user, admin.AccessOptions{})
+	p.ready()
 	w.arrived(due)
 	require.Eventually(t, func() bool {
 		found = progressFindings(t, c)

@@ -15,6 +15,7 @@ func sharedGroup(t *testing.T, b *testkafka.Cluster) {
 	b.SetPassword(other, password)
 	first, second := newWorld(t, b, user), newWorld(t, b, other)
 	b.Grant(testkafka.Access{User: other, Group: first.name, Operation: kadm.OpRead})
+	b.Grant(first.progressAccesses(other)...)
 	first.run(first.settings(logins)).ready()
 
 	c := second.settings(logins)

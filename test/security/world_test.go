@@ -101,14 +101,22 @@ func newWorld(t *testing.T, b *testkafka.Cluster, user string) *world {
 	return w
 }
 
+// progressAccesses returns the ACLs that a scheduler needs on its progress topic.
+func (w *world) progressAccesses(user string) (all []testkafka.Access) {
+	for _, operation := range []kadm.ACLOperation{kadm.OpRead, kadm.OpWrite, kadm.OpCreate} {
+		all = append(all, testkafka.Access{User: user, Topic: "__" + w.name + "-progress", Operation: operation})
+	}
+	return all
+}
+
 // accesses returns the ACLs that a scheduler needs.
 func (w *world) accesses(user string) []testkafka.Access {
-	return []testkafka.Access{
+	return append(w.progressAccesses(user), []testkafka.Access{
 		{User: user, Topic: w.source(), Operation: kadm.OpRead},
 		{User: user, Topic: w.target(), Operation: kadm.OpWrite},
 		{User: user, Topic: w.name + "-dlq", Operation: kadm.OpWrite},
 		{User: user, Group: w.name, Operation: kadm.OpRead},
-	}
+	}...)
 }
 
 func (w *world) source() string { return w.name + "-delay" }

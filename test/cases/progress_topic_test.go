@@ -1,6 +1,8 @@
 package cases
 
 import (
+	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -15,58 +17,78 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-const progressOff = "progress: {enabled: false}"
-
-func TestOversizeCommitMetadataDegradesHealth(t *testing.T) {
-	t.Parallel()
-	l := newVerifier(t, testkafka.Need(t), atLeastOnce)
-	l.createWith("delay", 1, nil)
-	l.targets("b")
-	p := l.member(progressOff)
-	l.awaitProgress("predicted", 1, p)
-	require.False(t, p.degraded("commit_dropped"))
-	l.pausedBacklog(many(8000, 60_000))
-	p.awaitDegraded("commit_dropped", true)
-
-	l.cli("targets", "resume", l.topic("b"))
-	l.awaitAll("b")
-	p.awaitDegraded("commit_dropped", false)
-	l.finish(1, p)
-	require.Empty(t, l.duplicates())
+// provideProgressTopic waits until the process is ready. If it asks for the progress topic, that is created first.
+func (l *verifier) provideProgressTopic(p *process) (asked bool) {
+	l.t.Helper()
+	require.Eventually(l.t, func() bool {
+		var health struct{ Why string }
+		ready := p.get("/readyz", &health) == http.StatusOK
+		asked = strings.Contains(health.Why, "scheduler topics create")
+		return ready || asked
+	}, waitTimeout, 50*time.Millisecond)
+	if asked {
+		require.Zero(l.t, l.total(), "records were sent without the progress topic")
+		l.broker.CreateTopic(l.progressTopic(), 1, nil)
+		p.ready()
+	}
+	return asked
 }
 
-func TestTogglingProgressTopicCausesNoDuplicates(t *testing.T) {
+func TestF61ChangingDelayResendsNothingIfProgressTopicWasMissing(t *testing.T) {
 	t.Parallel()
-	inBothModes(t, func(_ *testing.T, l *verifier) {
-		l.createWith("delay", 2, nil)
-		l.targets("b")
-		members := []*process{l.member(), l.member()}
-		n, pending := many(8000, 40_000), 1
-		traffic := func() {
-			pending += l.scattered(n, func(pending bool) *kgo.Record {
-				if pending {
-					return l.delayed("far", 0, day)
-				}
-				return l.delayed("a", 0, time.Second+l.upTo(time.Second))
-			})
-			l.awaitAll("a")
+	inBothModes(t, func(t *testing.T, l *verifier) {
+		settings := func(delay string) []string {
+			return []string{
+				"delivery: " + l.delivery, fmt.Sprintf("group: {id: %s, session_timeout: 6s, create_topics: false}", l.name),
+				fmt.Sprintf("sources: [{topics: [%s], delay: %s}]", l.topic("delay"), delay),
+			}
 		}
-		traffic()
-		l.pausedBacklog(n) // Predicted progress for partition 0 does not fit in a commit until b is resumed.
-		l.awaitProgress("exact", 2, members...)
+		l.createWith("delay", 1, nil)
+		l.produce(l.delayed("far", 0, day))
+		l.stream(1000, func(int) *kgo.Record { return l.ask(l.record("delay", "a"), "a", 0) })
 
-		l.roll(members, progressOff)
-		traffic()
-		l.cli("targets", "resume", l.topic("b"))
-		l.awaitAll("b")
-		l.awaitProgress("predicted", 2, members...)
+		p := l.startUnready(settings("1ms")...)
+		asked := l.provideProgressTopic(p)
+		l.awaitAll("a")
+		l.settle(1, 1, p)
+		p.stop()
 
-		l.roll(members)
-		l.awaitProgress("exact", 2, members...)
-		traffic()
-		l.roll(members)
-		l.finishExact(2, pending, members...)
+		p = l.start(settings("2ms")...)
+		l.settle(1, 1, p)
+		l.finish(1, p)
+		require.Zero(t, len(l.duplicates()), "duplicates")
+		require.True(t, asked)
 	})
+}
+
+func TestOutageOfProgressTopicDoesNotBlockAStart(t *testing.T) {
+	t.Parallel()
+	testkafka.Need(t)
+	c := testkafka.Start(t, testkafka.WithBrokers(2))
+	groups := []*verifier{newVerifier(t, c, atLeastOnce), newVerifier(t, c, exactlyOnce)}
+	for _, l := range groups {
+		l.bootstrapFrom(0)
+		l.createWith("delay", 1, nil)
+		c.CreateTopicOn(l.progressTopic(), [][]int32{{1}}, nil)
+		l.produce(l.delayed("far", 0, day))
+	}
+	runEach := func() {
+		for _, l := range groups {
+			l.stream(100, func(int) *kgo.Record { return l.delayed("a", 0, 0) })
+			p := l.member()
+			l.awaitAll("a")
+			l.settle(1, 1, p)
+			l.finish(1, p)
+			require.Empty(t, l.duplicates())
+		}
+	}
+	runEach()
+
+	end := c.Leaderless(groups[0].progressTopic(), 0) // The same broker has the other group's topic.
+	runEach()
+
+	end()
+	runEach()
 }
 
 // holdProgress makes the broker keep the next write to the progress topic until release is called.
@@ -104,7 +126,7 @@ func TestZombieWriteToProgressTopicIsHarmless(t *testing.T) {
 			l.pausedBacklog(n)
 			zombie = l.restart(zombie, timeout) // Everything so far is committed.
 			l.settle(1, l.asked("far", "b")-1, zombie)
-			l.awaitProgress("exact", 1, zombie)
+			l.awaitExact(1, zombie)
 
 			uncommitted := l.asked("far", "a", "b")
 			held, release := l.holdProgress(b)
@@ -133,7 +155,7 @@ func TestZombieWriteToProgressTopicIsHarmless(t *testing.T) {
 			l.cli("targets", "resume", l.topic("b"))
 			l.awaitAll("b")
 			l.settle(1, 1, last)
-			l.awaitProgress("exact", 1, last)
+			l.awaitExact(1, last)
 			l.finish(1, last)
 			// A freeze is a crash: at-least-once may repeat what was sent since the last commit.
 			require.Empty(t, slices.DeleteFunc(l.duplicates(), func(number int) bool {
