@@ -1,7 +1,6 @@
 package group
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -41,20 +40,15 @@ func newAnnouncement(pairs map[string]string) (announcement, error) {
 
 // announce prepares what this member will publish to the group when it next joins: the key-value pairs from the options, and the
 // partition counts of the topics in view.
-func (g *Group) announce(ctx context.Context, view subscription, newGroup bool) (err error) {
-	pairs := g.opts.Announce
-	if g.opts.Announcer != nil {
-		pairs, g.reannounce = g.opts.Announcer(ctx, newGroup)
-	}
-	added := map[string]string{}
+func (g *Group) announce(view subscription) (err error) {
+	pairs := map[string]string{}
 	if g.opts.AnnounceTopics != nil {
-		added, g.topicsChanged = g.opts.AnnounceTopics()
+		pairs, g.topicsChanged = g.opts.AnnounceTopics()
 	}
 	if value := g.opts.failoverAnnouncement(); value != "" {
-		added[failoverKey] = value
+		pairs[failoverKey] = value
 	}
-	maps.Copy(added, pairs)
-	pairs = added
+	maps.Copy(pairs, g.opts.Announce)
 	withCounts := map[string]string{partitionsKey: view.counts()}
 	maps.Copy(withCounts, pairs)
 	s := g.client.strategy

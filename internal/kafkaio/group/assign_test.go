@@ -62,7 +62,7 @@ func TestLeaderAssignsAnnouncedPartitionsOfTopicsThatItDoesNotWatch(t *testing.T
 			view[topic] = connection.TopicState{Partitions: make([]int32, n)}
 		}
 		g := &Group{client: &saramaClient{strategy: &strategy{}}}
-		require.NoError(t, g.announce(t.Context(), view, false))
+		require.NoError(t, g.announce(view))
 		data, err := g.client.strategy.SubscriptionUserData(view.topics())
 		require.NoError(t, err)
 		return view, sarama.ConsumerGroupMemberMetadata{Topics: view.topics(), UserData: data}

@@ -64,8 +64,7 @@ type Group struct {
 	prepared        bool            // prepareFirstJoin has run
 	member          string          // our member id; "" during a join, which may change it
 	subscribed      subscription    // the topics of the current join
-	reannounce      <-chan struct{} // closed when the key-value pairs that this member sent on joining have changed
-	topicsChanged   <-chan struct{} // the same for those of Options.AnnounceTopics
+	topicsChanged   <-chan struct{} // closed when the pairs of Options.AnnounceTopics have changed
 	consumeEnd      context.CancelCauseFunc
 	watchDone       chan struct{}
 	fenceWatch      sync.WaitGroup
@@ -148,7 +147,10 @@ func (g *Group) loop(ctx context.Context) error {
 		if newGroup && g.awaitPermission(ctx) {
 			continue // The topics and the group may have changed meanwhile.
 		}
-		if err := g.announce(ctx, view, newGroup); err != nil || ctx.Err() != nil {
+		if g.opts.BeforeJoin != nil {
+			g.opts.BeforeJoin(ctx, newGroup)
+		}
+		if err := g.announce(view); err != nil || ctx.Err() != nil {
 			return err
 		}
 		err = g.runGeneration(ctx, view)

@@ -79,10 +79,9 @@ func TestGroupIsNewOnlyWithoutMembersAndCommits(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			asking := o
-			asking.Announcer = func(_ context.Context, newGroup bool) (map[string]string, <-chan struct{}) {
+			asking.BeforeJoin = func(_ context.Context, newGroup bool) {
 				result = newGroup
 				cancel()
-				return nil, nil
 			}
 			g, err := New(asking, nil, zap.NewNop(), prometheus.NewRegistry())
 			require.NoError(t, err)

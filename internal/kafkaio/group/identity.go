@@ -28,7 +28,7 @@ func (g *Group) instanceID() string {
 // nor commits. Later calls do nothing and return false.
 func (g *Group) prepareFirstJoin(ctx context.Context) (newGroup bool) {
 	derive := g.opts.DeriveInstanceID && g.opts.InstanceID == ""
-	needed := derive || g.opts.Announcer != nil || g.opts.MayCreate != nil
+	needed := derive || g.opts.BeforeJoin != nil || g.opts.MayCreate != nil
 	if g.prepared || !needed {
 		return false
 	}

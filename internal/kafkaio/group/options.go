@@ -52,15 +52,15 @@ type Options struct {
 	Listed func(topics map[string]offset.TopicID)
 	// Announce holds key-value pairs that the member publishes to the group with every join. Read them with Admin.DescribeGroup.
 	Announce map[string]string
-	// Announcer, if set, replaces Announce: it is called before every join for the key-value pairs to publish to the group.
-	// It may block until ctx ends. Closing the channel that it returns makes the member join again.
-	// newGroup is true in the first call if the group has neither members nor commits.
-	Announcer func(ctx context.Context, newGroup bool) (pairs map[string]string, changed <-chan struct{})
-	// AnnounceTopics, if set, is like Announcer, but adds to the pairs and must not block.
+	// AnnounceTopics, if set, is called before every join for more pairs. It must not block. Closing the channel that it returns
+	// makes the member join again.
 	AnnounceTopics func() (pairs map[string]string, changed <-chan struct{})
 	// MayCreate, if set, is called before the first join if the group has neither members nor commits. The member stays out,
 	// and asks again, while it returns an error. It may block until ctx ends.
 	MayCreate func(ctx context.Context) error
+	// BeforeJoin, if set, is called before every join, and may block until ctx ends. newGroup is true in the first call if the
+	// group has neither members nor commits.
+	BeforeJoin func(ctx context.Context, newGroup bool)
 	// Joining, if set, is called with the member id before each assignment. It must not block.
 	Joining func(member string)
 	// Joined, if set, is called each time the member has joined a new generation of the group. It must not block.

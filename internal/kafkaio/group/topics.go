@@ -180,13 +180,9 @@ func (g *Group) watch(ctx context.Context, base map[string]topicBaseline, done c
 		select {
 		case <-ctx.Done():
 			return
-		case <-g.reannounce:
-			g.log.Info("joining again", zap.String("reason", "the member's capabilities have changed"))
-			g.consumeEnd(nil) // A nil cause makes this an ordinary rebalance, so the process still reports ready.
-			return
 		case <-g.topicsChanged:
 			g.log.Info("joining again", zap.String("reason", "the member claims other topics"))
-			g.consumeEnd(nil)
+			g.consumeEnd(nil) // A nil cause makes this an ordinary rebalance, so the process still reports ready.
 			return
 		case <-time.After(every*9/10 + rand.N(every/10)):
 		}

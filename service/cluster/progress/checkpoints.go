@@ -53,9 +53,6 @@ func (c *Checkpoints) Run(ctx context.Context) {
 // Flush writes the checkpoints at once. Call it after the last commits of a stop. It reports whether all were written, and are
 // those of a clean stop.
 func (c *Checkpoints) Flush(ctx context.Context) (clean bool) {
-	if !c.member.capable.Load() {
-		return false
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := c.current()
@@ -73,7 +70,7 @@ func (c *Checkpoints) Flush(ctx context.Context) (clean bool) {
 }
 
 func (c *Checkpoints) writeIfDue(ctx context.Context) {
-	if !c.member.capable.Load() {
+	if c.member.Creating() {
 		return
 	}
 	c.mu.Lock()

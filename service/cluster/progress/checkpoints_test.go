@@ -61,13 +61,14 @@ func (l *checkpointLog) writtenWithin(t *testing.T, d time.Duration, change func
 func TestCheckpointsAreWrittenWhenAResetDependsOnThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &checkpointLog{current: evidence.Checkpoint{Topic: "a-delay", Offset: 10}}
-		m := NewMember(config.Default(), nil, l, nil, zap.NewNop())
+		m := NewMember(config.Default(), nil, l, zap.NewNop())
+		m.topic.wasMissing.Store(true)
 		c := NewCheckpoints(m, l.checkpoints)
 		go c.Run(t.Context())
 		nothing := func() {}
 
-		require.Empty(t, l.writtenWithin(t, time.Minute, nothing), "the member cannot use the topic")
-		require.Equal(t, []int64{10}, l.writtenWithin(t, time.Second, func() { m.capable.Store(true) }))
+		require.Empty(t, l.writtenWithin(t, time.Minute, nothing), "the topic is being created")
+		require.Equal(t, []int64{10}, l.writtenWithin(t, time.Second, func() { m.observe(nil) }))
 		require.Empty(t, l.writtenWithin(t, time.Minute, func() { l.current.Offset = 20 }))
 		require.Equal(t, []int64{20}, l.writtenWithin(t, checkpointEvery, nothing))
 		require.Equal(t, []int64{5}, l.writtenWithin(t, time.Second, func() { l.current.Offset = 5 }))

@@ -8,75 +8,70 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
-	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/internal/offset/evidence"
 )
 
 var (
 	errDenied = refusal{connection.ErrForbidden}
 	errOutage = errors.New("no partition has a leader")
+	errHangs  = errors.New("the check gets no answer")
 )
 
-// world is a Member with a fake progress topic and consumer group. The member rejoins the group whenever it has to
-// announce that it can, or can no longer, use the topic.
+// world is a Member with a fake progress topic. After its join, it gets a partition without a commit.
 type world struct {
 	*Member
+	evidence.Search
+
 	t    *testing.T
 	logs *observer.ObservedLogs
 
-	mu      sync.Mutex
-	err     error    // the error that a check of the topic returns
-	without []string // the other members that cannot use the topic
-	joins   []bool   // for each join, whether the member announced that it can use the topic
-	checks  int
-	probes  int
+	mu                       sync.Mutex
+	err                      error // the error that a check of the topic returns
+	joined, sends            bool
+	checks, probes, searches int
 }
 
-func newWorld(t *testing.T, enabled string, err error) *world {
-	return startWorld(t, enabled, err, false)
-}
-
-func startWorld(t *testing.T, enabled string, err error, newGroup bool) *world {
-	c := config.Default()
-	c.Progress.Enabled = enabled
+func newWorld(t *testing.T, err error, newGroup bool) *world {
 	core, logs := observer.New(zap.WarnLevel)
 	w := &world{t: t, logs: logs, err: err}
-	w.Member = NewMember(c, nil, failingLog{}, w, zap.New(core))
-	w.check = func(_ context.Context, r request) (time.Duration, error) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if w.checks++; r.probe {
-			w.probes++
+	w.Member = NewMember(config.Default(), nil, failingLog{}, zap.New(core))
+	w.check = func(ctx context.Context, probe bool) (retention time.Duration, err error) {
+		w.set(func() {
+			err = w.err
+			if w.checks++; probe {
+				w.probes++
+			}
+		})
+		if errors.Is(err, errHangs) {
+			<-ctx.Done()
 		}
-		return time.Hour, w.err
+		return time.Hour, err
 	}
 	go w.Run(t.Context())
 	go func() {
-		for ; ; newGroup = false {
-			pairs, changed := w.Announcement(t.Context(), newGroup)
-			w.set(func() { w.joins = append(w.joins, setup.UsesProgress(pairs)) })
-			select {
-			case <-changed:
-			case <-t.Context().Done():
-				return
-			}
-		}
+		w.AwaitStart(t.Context(), newGroup)
+		w.set(func() { w.joined = true })
+		err := lookup.Run(t.Context(), memberSearch{w, w.Member}.Continue, func(error) {})
+		w.set(func() { w.sends = err == nil })
 	}()
 	synctest.Wait()
 	return w
 }
 
-func (w *world) WithoutProgress() ([]string, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.without, true
+// Continue is the search of the topic.
+func (w *world) Continue(context.Context) error {
+	w.set(func() { w.searches++ })
+	return nil
 }
 
 func (w *world) set(change func()) {
@@ -92,18 +87,24 @@ func (w *world) after(d time.Duration, err error) {
 	synctest.Wait()
 }
 
-type state struct {
-	joins                  []bool
-	exact, ready, degraded bool
-}
+type state struct{ joined, sends, ready, degraded bool }
+
+var healthy = state{joined: true, sends: true, ready: true}
 
 func (w *world) require(want state) {
 	w.t.Helper()
 	got := state{degraded: len(w.Troubles()) > 0}
-	got.exact, _ = w.Exact()
 	got.ready, _ = w.Ready()
-	w.set(func() { got.joins = w.joins })
+	w.set(func() { got.joined, got.sends = w.joined, w.sends })
 	require.Equal(w.t, want, got)
+}
+
+func (w *world) inUse() float64 {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(w.Member)
+	families, err := registry.Gather()
+	require.NoError(w.t, err)
+	return families[0].GetMetric()[0].GetGauge().GetValue()
 }
 
 type failingLog struct{ offset.ProgressReader }
@@ -112,121 +113,83 @@ func (failingLog) AppendProgress(context.Context, string, int32, []byte, []byte)
 	return offset.Address{}, connection.ErrForbidden
 }
 
-func TestMemberAnnouncesProgressTopicSupportAtFirstJoin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "", nil)
-		w.require(state{joins: []bool{true}, exact: true, ready: true})
+func inOldAndNewGroup(t *testing.T, test func(t *testing.T, newGroup bool)) {
+	for name, newGroup := range map[string]bool{"old group": false, "new group": true} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, newGroup) }) })
+	}
+}
+
+func TestUsableProgressTopicIsProbedOnce(t *testing.T) {
+	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
+		w := newWorld(t, nil, newGroup)
+		w.require(healthy)
 		require.Equal(t, time.Hour, w.Retention())
 		w.after(time.Hour, nil)
-		require.Equal(t, [2]int{121, 1}, [2]int{w.checks, w.probes})
-		w.after(time.Hour, errOutage)
-		w.require(state{joins: []bool{true}, exact: true, ready: true})
-		w.set(func() { w.without = []string{"old"} })
-		w.require(state{joins: []bool{true}, ready: true})
+		require.Equal(t, [3]int{121, 1, 1}, [3]int{w.checks, w.probes, w.searches})
 	})
 }
 
-func TestProgressTopicIsUsedOnceACLIsGranted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "", errDenied)
-		w.require(state{joins: []bool{false}, ready: true})
-		w.after(time.Hour, errDenied)
+func TestRefusedProgressTopicStopsAStartUntilItIsFixed(t *testing.T) {
+	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
+		w := newWorld(t, errDenied, newGroup)
+		w.after(2*lookup.GiveUpAfter, errDenied)
+		w.require(state{joined: newGroup, degraded: true})
+		require.Zero(t, w.inUse())
+		w.after(time.Minute, errOutage)
+		w.require(state{joined: newGroup, degraded: true})
+
+		w.after(2*maxPause, nil)
+		w.require(healthy)
+		require.EqualValues(t, 1, w.inUse())
 		require.Equal(t, 1, w.logs.Len())
-		w.after(30*time.Second, nil)
-		w.require(state{joins: []bool{false, true}, exact: true, ready: true})
 	})
 }
 
-func TestNewGroupJoinsWhileProgressTopicIsChecked(t *testing.T) {
-	for result, want := range map[error]state{
-		nil:       {joins: []bool{true}, exact: true, ready: true},
-		errDenied: {joins: []bool{true, false}, ready: true},
-		errOutage: {joins: []bool{true, false}, ready: true, degraded: true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := startWorld(t, "", errOutage, true)
-			w.require(state{joins: []bool{true}})
-			require.True(t, w.Checking())
-			w.after(time.Minute, result)
-			w.require(want)
-			require.False(t, w.Checking())
-		})
-	}
-}
-
-func TestNewGroupWaitsForRequiredProgressTopic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := startWorld(t, "true", errOutage, true)
-		w.require(state{})
-		w.after(time.Minute, nil)
-		w.require(state{joins: []bool{true}, exact: true, ready: true})
+func TestOutageOfProgressTopicDelaysNoStart(t *testing.T) {
+	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
+		w := newWorld(t, errOutage, newGroup)
+		w.require(healthy)
+		w.after(time.Hour, errOutage)
+		w.require(healthy)
 	})
 }
 
-func TestShutdownWaitsForCheckOnlyInNewGroup(t *testing.T) {
-	for newGroup, want := range map[bool]time.Duration{true: time.Second, false: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
-			startWorld(t, "", errOutage, newGroup).AwaitCheck(t.Context(), time.Second)
-			require.Equal(t, want, time.Since(began))
-		})
-	}
-}
-
-func TestProgressTopicOutageDelaysFirstGroupJoin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		short, long := newWorld(t, "", errOutage), newWorld(t, "", errOutage)
-		short.after(5*time.Second, errOutage)
-		short.require(state{})
-		short.after(maxPause, nil)
-		short.require(state{joins: []bool{true}, exact: true, ready: true})
-
-		long.after(time.Hour, errOutage)
-		long.require(state{joins: []bool{false}, ready: true, degraded: true})
-		long.after(maxPause, nil)
-		long.require(state{joins: []bool{false, true}, exact: true, ready: true})
+func TestStartWaitsBrieflyForACheckThatHangs(t *testing.T) {
+	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
+		w := newWorld(t, errHangs, newGroup)
+		w.require(state{joined: newGroup})
+		w.after(map[bool]time.Duration{false: 15 * time.Second, true: time.Second}[newGroup], errHangs)
+		w.require(healthy)
 	})
 }
 
-func TestMemberStopsUsingDeniedProgressTopic(t *testing.T) {
+func TestTopicThatIsBeingCreatedIsNotSearched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "", nil)
+		w := newWorld(t, errHangs, true)
+		w.topic.wasMissing.Store(true)
+		w.after(newGroupTimeout, nil)
+		w.require(healthy)
+		require.Zero(t, w.searches)
+		require.True(t, w.Creating())
+
+		w.after(checkTimeout, nil)
+		require.False(t, w.Creating())
+		require.Zero(t, w.logs.Len())
+	})
+}
+
+func TestRunningMemberStaysInItsGroupIfProgressTopicIsRefused(t *testing.T) {
+	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
+		w := newWorld(t, nil, newGroup)
 		w.after(2*time.Second, errDenied)
 		_, err := w.AppendProgress(t.Context(), "a-delay", 0, nil, nil)
 		require.Error(t, err)
-		w.after(lossGrace-time.Second, errDenied)
-		w.require(state{joins: []bool{true}, exact: true, ready: true, degraded: true})
-		w.after(maxPause+time.Second, errDenied)
-		w.require(state{joins: []bool{true}, ready: true, degraded: true})
-		w.after(lossGrace, errDenied)
-		w.require(state{joins: []bool{true, false}, ready: true, degraded: true})
-		w.after(lossReported, errDenied)
-		w.require(state{joins: []bool{true, false}, ready: true})
-	})
-}
+		synctest.Wait()
+		w.require(state{joined: true, sends: true, degraded: true})
+		w.AwaitStart(t.Context(), false) // a rebalance
+		require.ErrorIs(t, memberSearch{w, w.Member}.Continue(t.Context()), errDenied, "a new partition would miss its checkpoint")
 
-func TestMemberIsNotReadyIfRequiredProgressTopicIsDenied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "true", errDenied)
-		w.after(time.Hour, errOutage)
-		w.require(state{})
 		w.after(maxPause, nil)
-		w.require(state{joins: []bool{true}, exact: true, ready: true})
-		w.after(time.Hour, errDenied)
-		w.require(state{joins: []bool{true}, exact: true, degraded: true})
-		w.set(func() { w.without = []string{"old"} })
-		w.after(maxPause, nil)
-		w.require(state{joins: []bool{true}, ready: true, degraded: true})
-	})
-}
-
-func TestDisabledProgressTopicIsNeverChecked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "false", nil)
-		w.after(time.Hour, nil)
-		w.require(state{joins: []bool{false}, ready: true})
-		_, known := w.Exact()
-		require.True(t, known)
-		require.Zero(t, w.checks)
+		w.require(healthy)
 	})
 }

@@ -1,5 +1,5 @@
 // Package progress defines the settings of the progress topic, which stores the completed offsets that do not
-// fit in a commit. It also decides whether a member of the group can use that topic.
+// fit in a commit. It also keeps a member from starting without that topic.
 package progress
 
 import (

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"hash/fnv"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,11 +20,11 @@ const rulePrefix = "rule."
 const (
 	canDS2 = "can.ds2" // the member reads commit format ds2 and obeys cancels, expiry, pauses and rate limits
 	canDS3 = "can.ds3" // the member reads commit format ds3, recognises carried copies and can deliver exactly once
-	// canProgress says that the member can use the progress topic. The function Upgraded does not require this key, because one
-	// missing ACL removes it.
-	canProgress = "can.progress" // the member has written a record to the progress topic and read it back
-	canStatus   = "can.status"   // the member's version writes reports to the status topic
-	canStandby  = "can.standby"  // the member needs no part of a rate limit while it has no partitions
+	// canProgress says that the member uses the progress topic. A member of 1.1.0 may lack it, and stops using that topic if any
+	// other member does.
+	canProgress = "can.progress"
+	canStatus   = "can.status"  // the member's version writes reports to the status topic
+	canStandby  = "can.standby" // the member needs no part of a rate limit while it has no partitions
 )
 
 const (
@@ -72,16 +71,8 @@ func WritesStatus(pairs map[string]string) bool { return pairs[canStatus] != "" 
 // CanStandBy reports whether a member does without a part of the rate limits while it has no partitions.
 func CanStandBy(pairs map[string]string) bool { return pairs[canStandby] != "" }
 
-// UsesProgress reports whether a member announces that it can use the progress topic. A group uses
-// the topic only while every member does.
+// UsesProgress reports whether a member announces that it uses the progress topic.
 func UsesProgress(pairs map[string]string) bool { return pairs[canProgress] != "" }
-
-// WithProgress returns a copy of a member's group metadata, with the capability to use the progress topic added.
-func WithProgress(pairs map[string]string) map[string]string {
-	with := maps.Clone(pairs)
-	with[canProgress] = "1"
-	return with
-}
 
 // Upgraded reports whether a member's JoinGroup metadata lists the features that every member must have.
 func Upgraded(pairs map[string]string) bool { return pairs[canDS2] != "" && pairs[canDS3] != "" }
@@ -134,7 +125,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := map[string]string{canDS2: "1", canDS3: "1", canStatus: "1", canStandby: "1"}
+	pairs := map[string]string{canDS2: "1", canDS3: "1", canProgress: "1", canStatus: "1", canStandby: "1"}
 	for key, list := range values {
 		// If all sources have the same value for this setting, hash the value once. Adding a source then keeps the hash.
 		if len(set(list)) == 1 {

@@ -21,8 +21,7 @@ type ProgressReadCloser interface {
 	Close()
 }
 
-// ProgressReader returns a reader of the progress topic for the command-line tools. It works even if
-// progress.enabled is false, and connects at the first read.
+// ProgressReader returns a reader of the progress topic for the command-line tools. It connects at the first read.
 func ProgressReader(c *config.Config) (ProgressReadCloser, error) {
 	l, err := ProgressLog(c, Cluster(c, zap.NewNop()), nil)
 	if err != nil {

@@ -23,9 +23,12 @@ func TestConfigHashIgnoresProgressTopicName(t *testing.T) {
 	}
 }
 
-func TestMemberWithoutProgressTopicStillAnnouncesItIsUpgraded(t *testing.T) {
+func TestMemberAnnouncesWhatKeepsOlderMembersOnTheProgressTopic(t *testing.T) {
 	pairs := Announcement(config.Default())
-	require.True(t, UsesProgress(WithProgress(pairs)))
+	require.Equal(t, "1", pairs["can.progress"])
+	require.True(t, UsesProgress(pairs))
+
+	delete(pairs, "can.progress")
 	require.False(t, UsesProgress(pairs))
-	require.True(t, Upgraded(pairs))
+	require.True(t, Upgraded(pairs), "a member of 1.1.0 without the topic is no foreign program")
 }
