@@ -11,15 +11,15 @@ const namespace = "delay_scheduler"
 // metrics are the counters of all partition loops. Gauges are not stored here: each scrape computes them from the partitions'
 // status. Labels are source topics and partitions, never anything that a producer chooses.
 type metrics struct {
-	inDoubt, skipped, lost, truncated, future, stalls  prometheus.Counter
-	dropped, commitErrors, metadataRefused, rebalances prometheus.Counter
-	evicted, refetched, gone, passes                   prometheus.Counter
-	swapped, skippedBackoffs, misspelt                 prometheus.Counter
-	rebuild                                            prometheus.Histogram
-	retries, snoozes, givenUp                          *prometheus.CounterVec
-	cancelled, unmatched, lateCancels, collisions      *prometheus.CounterVec
-	carried, copiesRejected, carryErrors               *prometheus.CounterVec
-	series                                             topicSeries
+	inDoubt, skipped, lost, truncated, future, stalls prometheus.Counter
+	commitErrors, metadataRefused, rebalances         prometheus.Counter
+	evicted, refetched, gone, passes                  prometheus.Counter
+	swapped, skippedBackoffs, misspelt                prometheus.Counter
+	rebuild                                           prometheus.Histogram
+	retries, snoozes, givenUp                         *prometheus.CounterVec
+	cancelled, unmatched, lateCancels, collisions     *prometheus.CounterVec
+	carried, copiesRejected, carryErrors              *prometheus.CounterVec
+	series                                            topicSeries
 
 	// These are for the status reports.
 	misspellings  misspellings
@@ -55,7 +55,6 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		skippedBackoffs: counter("skipped_backoff_records_total", "Retries that waited too little because their timestamp was old when they arrived."),
 		misspelt:        counter("misspelt_headers_total", "Headers whose name is almost delay-name, delay-cancel or delay-expires-at."),
 		stalls:          counter("budget_stalls_total", "How often a partition stopped reading because memory.budget was used up."),
-		dropped:         counter("completed_set_dropped_records_total", "Completions that did not fit into the commit metadata; they are sent again after a crash."),
 		commitErrors:    counter("commit_errors_total", "Commits that were refused."),
 		metadataRefused: counter("commit_metadata_refused_total", "Commit metadata that was damaged or foreign when a partition was claimed."),
 		rebalances:      counter("rebalances_total", "Assignments received from the group."),
@@ -79,7 +78,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	}
 	m.series.vectors = append(m.carryCounters(), m.retries, m.snoozes, m.givenUp, m.cancelled, m.unmatched, m.lateCancels, m.collisions)
 	if reg != nil {
-		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls, m.dropped,
+		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
 			m.snoozes, m.cancelled, m.unmatched, m.lateCancels, m.collisions, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
 	}

@@ -22,8 +22,6 @@ config:
     id: delay-scheduler
     # The pods create __GROUP-progress and __GROUP-status. With false, only the Job of `topics` does.
     # create_topics: false
-  # Without the progress topic, a restart can repeat records (docs/operate/operations.md#the-schedulers-own-topics). To require it:
-  # progress: {enabled: true}
   # No duplicates for read_committed consumers (docs/guides/exactly-once.md):
   # delivery: exactly-once
   # Required: the delay and retry topics of this installation.

@@ -439,15 +439,6 @@ groups:
           description: Delivered records above the committed offset may be sent again.
           runbook_url: docs/alerts.md#delayschedulermetadatarefused
 
-      - alert: DelaySchedulerCompletedSetDropped
-        expr: sum by (job) (increase(delay_scheduler_completed_set_dropped_records_total[15m])) > 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: The list of delivered records exceeds commit.metadata_limit
-          description: A restart would resend the records that were left out. The progress topic prevents this.
-          runbook_url: docs/alerts.md#delayschedulercompletedsetdropped
-
       # Each member that is new or gone since 35 minutes ago explains 5 rebalances: 2 for a rollout, 2
       # for its rollback, and 1 to spare. A crash loop replaces the same member again and again.
       - alert: DelaySchedulerRebalancing

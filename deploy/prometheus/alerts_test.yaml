@@ -315,7 +315,6 @@ tests:
       - {series: 'delay_scheduler_commit_errors_total{job="ds",instance="a"}', values: '0x5 0+5x60'}
       - {series: 'delay_scheduler_commit_metadata_refused_total{job="ds",instance="a"}', values: '0x5 1x60'}
       - {series: 'delay_scheduler_rebalances_total{job="ds",instance="a"}', values: '0+1x60'}
-      - {series: 'delay_scheduler_completed_set_dropped_records_total{job="ds",instance="a"}', values: '0+3x60'}
       - {series: 'delay_scheduler_future_timestamp_records_total{job="ds",instance="a"}', values: '0+3x60'}
       - {series: 'delay_scheduler_budget_index_bytes{job="ds",instance="a"}', values: '70x60'}
       - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '100x60'}
@@ -337,10 +336,9 @@ tests:
           - {labels: '{alertname="DelaySchedulerRestarting"}', value: 1}
           - {labels: '{alertname="DelaySchedulerLate"}', value: 1}
           - {labels: '{alertname="DelaySchedulerBudgetNearlyUsed"}', value: 1}
-      - expr: 'count by (alertname) (ALERTS{alertname=~"DelaySchedulerCompletedSetDropped|DelaySchedulerFutureTimestamps",alertstate="firing"})'
+      - expr: 'count by (alertname) (ALERTS{alertname="DelaySchedulerFutureTimestamps",alertstate="firing"})'
         eval_time: 20m
         exp_samples:
-          - {labels: '{alertname="DelaySchedulerCompletedSetDropped"}', value: 1}
           - {labels: '{alertname="DelaySchedulerFutureTimestamps"}', value: 1}
 
   - name: unread and unhandled dead letters
@@ -408,19 +406,19 @@ tests:
           - {labels: '{alertname="DelaySchedulerCarryFailing"}', value: 1}
           - {labels: '{alertname="DelaySchedulerHeld", reason="retention"}', value: 1}
 
-  - name: the progress topic fails, and then completions are dropped
+  - name: the progress topic fails, and then a clock falls behind
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x40'}
       - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="progress"}', values: '0x4 1x14 0x20'}
-      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="commit_dropped"}', values: '0x19 1x20'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="clock_behind"}', values: '0x19 1x20'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 18m
         exp_samples: [{labels: '{alertname="DelaySchedulerProgressFailing"}', value: 1}]
       - expr: 'count by (alertname, reason) (ALERTS{alertstate="firing"})'
         eval_time: 35m
-        exp_samples: [{labels: '{alertname="DelaySchedulerDegraded", reason="commit_dropped"}', value: 1}]
+        exp_samples: [{labels: '{alertname="DelaySchedulerDegraded", reason="clock_behind"}', value: 1}]
 
   # mails-delay has per-topic metrics.
   - name: the time left for uncarried records runs out, and carrying resumes
