@@ -81,7 +81,7 @@ func Settings(c *config.Config) preflight.Settings {
 	s := preflight.Settings{
 		ClientID: c.Kafka.ClientID, Group: c.Group.ID, InstanceID: c.Group.InstanceID, SessionTimeout: c.Group.SessionTimeout,
 		MaxSkew: c.Clock.MaxSkew, Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), MemoryNeed: setup.MemoryNeed(c, 0),
-		MetadataLimit: c.Commit.MetadataLimit, Business: c.BusinessTopics(), Rules: setup.AnnouncedRules(setup.Announcement(c)),
+		Business: c.BusinessTopics(), Rules: setup.AnnouncedRules(setup.Announcement(c)),
 		FastFailover: c.Group.FastFailover, ScheduleMemory: setup.ScheduleMemory(c, 0), DLQMemory: setup.DLQMemory(c),
 	}
 	if len(c.Sources) == 0 {

@@ -60,7 +60,7 @@ func (g *gatherer) needsScan(s *preflight.Source, source scheduler.Source, reten
 	// A record's delay can exceed retention.ms only if max_delay does or did, or if delays may count from the origin-time header.
 	defers := slices.ContainsFunc(g.commits[s.Name], func(c ownCommit) bool { return c.defers })
 	mayExceed := retention < s.MaxDelay || defers || source.Rules.OriginTime
-	protected := s.CarryAuto && preflight.AutoCarryWorks(s.Rights, g.config.Commit.MetadataLimit)
+	protected := s.CarryAuto && preflight.AutoCarryWorks(s.Rights)
 	risky := limited && !s.Carry && !protected && mayExceed
 	// Also scan the source if Kafka will soon delete its oldest pending record. Only a scan can show whether a later record has
 	// cancelled that one, which makes the deletion harmless.

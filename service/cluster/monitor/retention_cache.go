@@ -122,7 +122,7 @@ func (r *RetentionCache) readRights(ctx context.Context, admin *kafkaadmin.Admin
 	defer r.mu.Unlock()
 	for topic, state := range states {
 		if entry := r.topics[topic]; entry != nil && state.Err == nil {
-			entry.protected = preflight.AutoCarryWorks(preflight.Rights{Operations: state.Operations}, c.Commit.MetadataLimit)
+			entry.protected = preflight.AutoCarryWorks(preflight.Rights{Operations: state.Operations})
 		}
 	}
 }

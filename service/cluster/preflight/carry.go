@@ -2,7 +2,6 @@ package preflight
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -16,8 +15,6 @@ const (
 	// leastCarryRetention is the shortest retention.ms that passes without a warning on a source with carry: true. Pending records
 	// are appended again after half of the retention, so the scheduler may be down for an hour (minMargin) without a loss.
 	leastCarryRetention = 2 * minMargin
-	// leastCarryLimit is the smallest commit.metadata_limit with which carry keeps its promise.
-	leastCarryLimit = 512
 	// carryOverhead is the most bytes that the delay-carry header adds to a record.
 	carryOverhead = 200
 	// producerLimit is the default size limit of a record in the common Kafka producers.
@@ -77,26 +74,17 @@ func AutoCarryBehind(p Pending, retention time.Duration, now time.Time) string {
 }
 
 // AutoCarryWorks reports whether carry: auto is known to protect a topic whose retention can be read, given the scheduler's rights
-// on it and commit.metadata_limit. If not, the warnings are those of a source without carry.
-func AutoCarryWorks(r Rights, metadataLimit int) bool {
-	return r.Has(opWrite) && !tooSmallForCarry(metadataLimit)
-}
-
-func tooSmallForCarry(metadataLimit int) bool {
-	return metadataLimit > 0 && metadataLimit < leastCarryLimit
-}
+// on it. If not, the warnings are those of a source without carry.
+func AutoCarryWorks(r Rights) bool { return r.Has(opWrite) }
 
 func (j *judge) protects(s *Source) bool {
-	return s.CarryAuto && AutoCarryWorks(s.Rights, j.Settings.MetadataLimit)
+	return s.CarryAuto && AutoCarryWorks(s.Rights)
 }
 
 // toCarry returns the advice that has the records of an unprotected source carried.
 func (j *judge) toCarry(s *Source) string {
-	switch {
-	case !s.CarryAuto:
+	if !s.CarryAuto {
 		return "set " + s.Path + ".carry: true"
-	case tooSmallForCarry(j.Settings.MetadataLimit):
-		return fmt.Sprintf("raise commit.metadata_limit to %d for carry", leastCarryLimit)
 	}
 	return "grant " + opWrite + " on it for carry (scheduler topics acls)"
 }
@@ -116,16 +104,4 @@ func (j *judge) carryBehind(s *Source, kept time.Duration) (failed bool) {
 		}
 	}
 	return failed
-}
-
-// carryLimit fails carry with a commit that is too small for the progress topic. Such a commit can fill up with the verdicts
-// on copies, and the partition then stops carrying.
-func (j *judge) carryLimit() {
-	limit := j.Settings.MetadataLimit
-	carries := slices.ContainsFunc(j.Sources, func(s Source) bool { return s.Carry })
-	if carries && tooSmallForCarry(limit) {
-		j.add(IDCarry, Fail, "commit.metadata_limit",
-			fmt.Sprintf("the limit is %d, too small to store which carried copies count: carrying can stop, and Kafka then deletes pending records", limit),
-			fmt.Sprintf("raise commit.metadata_limit to at least %d; the default is 4096", leastCarryLimit))
-	}
 }

@@ -30,7 +30,6 @@ func TestUnprotectedSourceWithAutoHasTheFindingsOfOneWithoutCarry(t *testing.T) 
 	}{
 		"no Write":       {func(f *Facts) { f.Sources[0].Rights.Operations = []string{opRead} }, "grant WRITE"},
 		"unknown rights": {func(f *Facts) { f.Sources[0].Rights = Rights{} }, "grant WRITE"},
-		"small commits":  {func(f *Facts) { f.Settings.MetadataLimit = 256 }, "commit.metadata_limit"},
 		"no settings":    {func(f *Facts) { f.Sources[0].Configs = nil }, "DESCRIBE_CONFIGS"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -55,7 +55,6 @@ func Judge(f Facts) []Finding {
 	j.changedRules()
 	j.startPositions()
 	j.starts()
-	j.carryLimit()
 	j.memory()
 	return sorted(j.findings)
 }

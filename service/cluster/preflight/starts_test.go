@@ -41,12 +41,3 @@ func TestOnlyAGroupWithMoreProgressIsOfferedForCopying(t *testing.T) {
 	f.Sources = []Source{{Starts: []Start{{Holds: true, OtherGroup: "old"}}}}
 	require.Contains(t, findingOf(t, f, IDOtherGroup).Do, `--from-group "old"`)
 }
-
-func TestCarryNeedsRoomInTheCommit(t *testing.T) {
-	fails := func(limit int) bool {
-		f := Facts{Settings: Settings{MetadataLimit: limit}, Sources: []Source{{Carry: true}}}
-		return slices.ContainsFunc(Judge(f), func(f Finding) bool { return f.Subject == "commit.metadata_limit" && f.Severity == Fail })
-	}
-	require.True(t, fails(256))
-	require.False(t, fails(512))
-}
