@@ -175,7 +175,7 @@ func TestNewRecordsOutliveRetentionAfterDelaySettingsChange(t *testing.T) {
 }
 
 // The original was delivered before the source's rules changed, so its copy must not be delivered.
-func TestCarriedCopyOfPossiblySentRecordDegradesHealth(t *testing.T) {
+func TestCarriedCopyOfPossiblySentRecordIsNotSent(t *testing.T) {
 	withHarness(t, func(t *testing.T, h *harness) {
 		h.in2003()
 		h.carrying(time.Minute)
@@ -184,7 +184,8 @@ func TestCarriedCopyOfPossiblySentRecordDegradesHealth(t *testing.T) {
 		w.topic.land([]delay.Record{w.copyOf(1)})
 		w.start()
 		w.after(35 * time.Second)
-		require.True(t, w.degraded(DegradedCarry))
+		require.True(t, w.degraded(degradedRulesChanged))
+		require.Len(t, w.topic.positions(0), 2, "other records are still carried")
 		w.ladder(time.Second)
 		w.crashAndRestart(0)
 		w.finish(4 * time.Minute)

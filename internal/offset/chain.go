@@ -35,8 +35,9 @@ const (
 type recordKind uint8
 
 const (
-	deltaRecord    recordKind = iota // lists only the completed offsets that earlier progress records lack
-	snapshotRecord                   // one piece of a full listing; it begins where the previous piece ended
+	deltaRecord     recordKind = iota // lists only the completed offsets that earlier progress records lack
+	snapshotRecord                    // one piece of a full listing; it begins where the previous piece ended
+	predictedRecord                   // has a predicted commit's metadata in place of the list, and is in no chain; see conversion.go
 )
 
 type checksum [8]byte
@@ -137,7 +138,7 @@ func parseRecord(value []byte) (_ record, ok bool) {
 	if len(value) > MaxProgressRecord || !strings.HasPrefix(string(r.bytes(len(recordPrefix))), recordPrefix) {
 		return record{}, false
 	}
-	rec := record{kind: recordKind(r.count(int(snapshotRecord))), time: r.varint(), to: r.offset()}
+	rec := record{kind: recordKind(r.count(int(predictedRecord))), time: r.varint(), to: r.offset()}
 	if r.count(1) == 1 {
 		rec.parent = r.link()
 	}
@@ -173,7 +174,9 @@ func (s *Set) NeedsLoad() bool {
 	return s.exact != nil && s.exact.needsLoad()
 }
 
-func (x *exactSet) needsLoad() bool { return x.pending == nil && x.chain.records > 0 }
+func (x *exactSet) needsLoad() bool {
+	return x.pending == nil && (x.chain.records > 0 || x.unconverted != nil)
+}
 
 // Load returns a copy of the set that includes the completed offsets stored in the progress topic. If the error wraps
 // ErrProgressGone, those are lost; call WithoutProgress instead.
@@ -208,6 +211,11 @@ func (s *Set) Load(ctx context.Context, from ProgressReader) (*Set, error) {
 		return nil, fmt.Errorf("%w: the records up to %v are invalid", ErrProgressGone, x.last.Address)
 	}
 	x.pending = pending
+	rest, err := x.unconverted.load(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	x.unconverted = rest
 	loaded := *s
 	loaded.exact = &x
 	return &loaded, nil

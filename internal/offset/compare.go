@@ -178,7 +178,7 @@ func (s *Set) listedPending() (_ *offsetSet, ok bool) {
 	switch x := s.exact; {
 	case x == nil:
 		return &offsetSet{}, len(s.segments)+len(s.skips) == 0
-	case s.NeedsLoad():
+	case s.NeedsLoad(), s.converting():
 		return nil, false
 	case x.pending == nil:
 		return pendingOf(nil, x.tail, s.Offset, x.end)

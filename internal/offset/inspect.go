@@ -37,6 +37,8 @@ type ProgressInfo struct {
 	// RollbackHolds is true if a reader that cannot load the exact offsets would keep the overdue records back
 	// for an operator's decision.
 	RollbackHolds bool
+	// Converting is true if a predicted commit in the progress topic still describes the offsets from Position on.
+	Converting bool
 }
 
 // SegmentInfo describes one range of offsets in a commit. A record in the range is done if it is at or before Horizon in due
@@ -78,6 +80,7 @@ func Inspect(metadata string) (Info, error) {
 	}
 	if x := s.exact; x != nil {
 		info.Progress = &ProgressInfo{Position: x.end, Records: x.chain.records, Last: x.last.Address, RollbackHolds: x.rollbackHold != nil || s.heldForNulls}
+		info.Progress.Converting = s.converting()
 		if x.lastDue != noKey {
 			info.Progress.Horizon = new(x.lastDue)
 		}

@@ -13,6 +13,7 @@ type Write struct {
 	position, partEnd  int64 // the source offsets at which delta and part end; partEnd is 0 unless part belongs to a full listing
 	parent             link
 	verify             []link
+	storesOld          bool // its only record is a predicted commit
 
 	// Only the goroutine that owns the Journal uses the next two fields.
 	checkpoint *Set

@@ -180,7 +180,7 @@ func (w *world) commit(batch []flight) (_ commit, fits bool, _ error) {
 	limit := w.limits[w.r.IntN(len(w.limits))]
 	c.Encoded, fits = tryCommit(w.test, w.t, &w.progress, limit, offsets, w.now)
 	switch {
-	case !fits && limit >= MinProgressLimit && len(batch) == 0 && !w.t.restored.active():
+	case !fits && limit >= MinProgressLimit && len(batch) == 0 && (w.t.Pending() > 0 || !w.t.Converting()):
 		return c, false, fmt.Errorf("no commit fits in %d characters", limit)
 	case !fits:
 		return c, false, nil
@@ -302,6 +302,8 @@ func says(s *Set, offset int64, v timing, f fact, rules uint64) bool {
 		return contains(s.exact.tail, offset)
 	case s.exact != nil && offset < s.exact.end:
 		return !s.exact.pending.has(offset)
+	case s.converting():
+		return says(s.exact.unconverted.old, offset, v, f, rules)
 	}
 	for i := range s.segments {
 		seg := &s.segments[i]

@@ -37,6 +37,13 @@ func (s *Set) Relink(ctx context.Context, log ProgressLog, source string, partit
 		}
 		from = w.partEnd
 	}
+	if rest := x.unconverted; rest != nil {
+		w := rest.write(now)
+		if err := w.Run(ctx, log, source, partition); err != nil {
+			return Encoded{}, err
+		}
+		x.unconverted = &unconverted{span: rest.span, at: w.links[0]}
+	}
 	relinked := *s
 	relinked.exact = &x
 	holdDue := now

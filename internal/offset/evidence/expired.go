@@ -47,7 +47,7 @@ func (f *Facts) ExpiredCommit() *offset.Set {
 // and cannot be combined with a hold on the whole log.
 func allowsExactHold(metadata string) bool {
 	info, _ := offset.Inspect(metadata) // The caller has decoded it.
-	predicted := info.Progress == nil && len(info.Segments) > 0
+	predicted := info.Progress == nil && len(info.Segments) > 0 || info.Progress != nil && info.Progress.Converting
 	holdsLog := info.Hold != nil && info.Hold.Due == offset.Everything
 	return !predicted && !holdsLog
 }
