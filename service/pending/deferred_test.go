@@ -118,7 +118,7 @@ func TestToolsAgreeWithThePartitionLoopUnderChangedRules(t *testing.T) {
 	for seed := range testseed.Range(t, 400) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &loopModel{loopCluster: &loopCluster{exact: true}, t: t, r: rand.New(rand.NewPCG(seed, 2))}
+				m := &loopModel{loopCluster: &loopCluster{}, t: t, r: rand.New(rand.NewPCG(seed, 2))}
 				m.source.Carry = m.r.IntN(2) == 0
 				m.progress.latest.Offset = -1
 				m.sentWithin(3 * 365 * 24 * time.Hour)

@@ -2,6 +2,7 @@ package pending
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,8 +17,7 @@ import (
 // commitExactly stores a commit whose completed offsets are in an in-memory progress topic.
 func (f *fixture) commitExactly(tracker *offset.Tracker) *memoryProgress {
 	m := &memoryProgress{}
-	commits := map[string]map[int32]connection.Committed{f.topic: {1: commitExactly(f.t, tracker, m, true)}}
-	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, commits))
+	f.store(commitExactly(f.t, tracker, m, true))
 	f.loader.open = m.loader(nil).open
 	return m
 }
@@ -32,8 +32,8 @@ func readAll(tracker *offset.Tracker, end int64, sent ...int64) {
 			continue
 		}
 		tracker.Read(at, now, lane, false)
-		tracker.Due(at, now, lane)
-		tracker.Complete(at, now, lane)
+		tracker.Due(at, now)
+		tracker.Complete(at, now)
 		sent = sent[1:]
 	}
 }
@@ -93,9 +93,9 @@ func TestSentRecordIsNotListedAsHeld(t *testing.T) {
 
 func TestListWarnsIfSchedulerHasOtherConfig(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
-	f.produce(f.delayed("", "", time.Hour), f.delayed("", "", 0))
+	f.produce(f.delayed("", "", time.Hour), f.delayed("", "", 0, delay.HeaderDeliverAt, strconv.FormatInt(modelBase, 10)))
 	for wrong, commit := range map[string]func(*offset.Tracker){
-		"due times and states may be wrong": f.commit,
+		"due times and states may be wrong": func(*offset.Tracker) { f.store(connection.Committed{Metadata: predictedCommits(t)["1 timer, 1 sent"]}) },
 		"due times may be wrong":            func(tracker *offset.Tracker) { f.commitExactly(tracker) },
 	} {
 		tracker := offset.New(offset.Options{TopicID: f.id(), Fingerprint: 42})

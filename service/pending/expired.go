@@ -45,7 +45,6 @@ func (p *Partition) withCheckpoint(ctx context.Context) *Partition {
 	r := NewPartition(p.source, kafkaadmin.TopicInfo{Name: p.topic, ID: p.id}, p.number, p.bounds, commit, p.now)
 	r.kind = facts.Commit()
 	r.restored = &facts
-	r.predicted = p.predicted && !set.IsExact()
 	r.use(set)
 	return r
 }

@@ -50,7 +50,7 @@ func TestReceiptDecidesCancelOfRecordThatIsDueAfterItsDeadline(t *testing.T) {
 				f.produce(f.dueTooLate(tc.name))
 				o := f.own()
 				if tc.want == AlreadySent {
-					o.send(0) // No commit says so yet.
+					o.Send(0) // No commit says so yet.
 				}
 
 				require.Equal(t, map[int64]Outcome{0: tc.want}, f.outcomes(tc.change))
@@ -59,30 +59,13 @@ func TestReceiptDecidesCancelOfRecordThatIsDueAfterItsDeadline(t *testing.T) {
 	})
 }
 
-func TestRecordThatIsDueAfterItsDeadlineCertainlyWaitsOnlyWithoutProgressTopic(t *testing.T) {
-	for name, waits := range map[string]bool{"with": false, "without": true} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, testkafka.Fake(t), nil)
-			f.loader.predicts = waits
-			f.produce(f.dueTooLate("producer"), f.cancelOf("producer"), f.dueTooLate("operator"), f.dueTooLate("moved"))
-			tracker := f.tracker(1)
-			tracker.Advance(2)
-			f.commit(tracker)
+func TestRecordThatIsDueAfterItsDeadlineMayBeDeadLetterAlready(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), nil)
+	f.produce(f.dueTooLate("producer"), f.cancelOf("producer"), f.dueTooLate("operator"))
+	tracker := f.tracker(1)
+	tracker.Advance(2)
+	f.commit(tracker)
 
-			state := f.show(0).State
-			cancelled := f.outcomes(Change{Action: Cancel, Filter: byName("operator")})
-			moved, _ := f.apply(f.plan(Change{Action: Reschedule, Filter: byName("moved"), Due: time.Now().Add(30 * time.Minute)}))
-
-			if waits {
-				require.Equal(t, StateCancelled, state)
-				require.Equal(t, Cancelled, cancelled[2])
-				require.Equal(t, Rescheduled, moved[0].Outcome)
-				return
-			}
-			require.Equal(t, StateUnknown, state)
-			require.Equal(t, NotConfirmed, cancelled[2])
-			require.Equal(t, Refused, moved[0].Outcome)
-			require.Contains(t, moved[0].Detail, "may be a dead letter already")
-		})
-	}
+	require.Equal(t, StateUnknown, f.show(0).State)
+	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("operator")}))
 }

@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -25,9 +26,9 @@ import (
 // in one batch, so that nothing is sent before all of it is read.
 type loopCluster struct {
 	source     scheduler.Source
-	exact      bool
 	records    []delay.Record
 	start, end int64
+	unreadable int64 // if positive, no fetch gets the records from this offset on
 	traces     evidence.Facts
 	progress   memoryProgress
 
@@ -39,9 +40,10 @@ type loopCluster struct {
 var loopEpoch = offset.EpochOf(1)
 
 func (c *loopCluster) Resume(_ string, _ int32, _ offset.TopicID, from int64, _ offset.Position) kafkaio.Stream {
-	records := slices.DeleteFunc(slices.Clone(c.records), func(r delay.Record) bool { return r.Offset < from })
+	next := max(cmp.Or(c.unreadable, c.end), min(from, c.end))
+	records := slices.DeleteFunc(slices.Clone(c.records), func(r delay.Record) bool { return r.Offset < from || r.Offset >= next })
 	s := make(memoryStream, 1)
-	s <- kafkaio.Batch{Records: records, From: from, Next: c.end, LogStart: c.start, LogEnd: c.end, Reached: offset.Position{Next: c.end, Epoch: loopEpoch}}
+	s <- kafkaio.Batch{Records: records, From: from, Next: next, LogStart: c.start, LogEnd: c.end, Reached: offset.Position{Next: next, Epoch: loopEpoch}}
 	return s
 }
 
@@ -88,8 +90,7 @@ func (c *loopCluster) startScheduler(t *testing.T) *scheduler.Scheduler {
 	c.sentAt = map[int64]time.Time{}
 	s, err := scheduler.New(scheduler.Options{
 		CommitInterval: time.Second, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, MetadataLimit: 4096, Lookups: c.lookups(),
-		Source:        func(string) scheduler.Source { return c.source },
-		ExactProgress: func() (bool, bool) { return c.exact, true },
+		Source: func(string) scheduler.Source { return c.source },
 	}, scheduler.Parts{
 		Log: c, Recaller: c, Outlet: loopOutlet{c}, Budget: bucket.NewBudget(64 << 20), Progress: &c.progress,
 		Clock: scheduler.NewClock(time.Now, func() time.Duration { return time.Since(began) }, time.Minute, scheduler.JumpHold),

@@ -123,7 +123,7 @@ func (s *Service) stableSnapshot(ctx context.Context, topic string) (_ *snapshot
 	}
 	s.loader.loadProgress(ctx, snap.partitions) // A held record has its name like any other.
 	for _, p := range snap.partitions {
-		if p.hasOtherRules() && !p.set.IsExact() { // Ignore the commit: it identifies sent records by due time, and our configuration computes other due times.
+		if p.hasOtherRules() && p.predicted { // Ignore the commit: it identifies sent records by due time, and our configuration computes other due times.
 			p.use(nil)
 		}
 	}

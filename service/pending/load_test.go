@@ -73,7 +73,7 @@ func commitExactly(t testing.TB, tracker *offset.Tracker, log offset.ProgressLog
 	const limit = 4096
 	j := tracker.Journal()
 	require.Nil(t, j.NextWrite(limit, 0, time.Hour))
-	if tracker.UseExact(); inTopic {
+	if inTopic {
 		if w := j.WriteNow(limit, 0); w != nil {
 			require.NoError(t, w.Run(t.Context(), log, modelTopic, 0))
 			j.Finish(w)

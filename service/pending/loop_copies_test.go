@@ -16,19 +16,14 @@ import (
 
 // These tests are about copies whose originals Kafka has deleted, or whose verdicts are lost.
 
-func withProgressTopic(t *testing.T, exact bool, f func(m *loopModel)) {
+func withCarry(t *testing.T, f func(m *loopModel)) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &loopModel{loopCluster: &loopCluster{exact: exact}, t: t, r: rand.New(rand.NewPCG(1, 1))}
+		m := &loopModel{loopCluster: &loopCluster{}, t: t, r: rand.New(rand.NewPCG(1, 1))}
 		m.source = scheduler.Source{Rules: &delay.Rules{MaxDelay: time.Hour}, Carry: true}
 		m.progress.latest.Offset = -1
 		m.sentWithin(3 * 365 * 24 * time.Hour)
 		f(m)
 	})
-}
-
-func withAndWithoutProgressTopic(t *testing.T, f func(m *loopModel)) {
-	t.Run("with the progress topic", func(t *testing.T) { withProgressTopic(t, true, f) })
-	t.Run("without it", func(t *testing.T) { withProgressTopic(t, false, f) })
 }
 
 func (m *loopModel) timer(seconds int, more ...delay.Header) delay.Record {
@@ -63,7 +58,7 @@ func (m *loopModel) requirePending(records ...delay.Record) {
 }
 
 func TestSecondCopyOfDeletedRecordIsNotPending(t *testing.T) {
-	withAndWithoutProgressTopic(t, func(m *loopModel) {
+	withCarry(t, func(m *loopModel) {
 		m.timer(15) // keeps the committed offset below the original
 		original := m.timer(15)
 		first := m.carry(original)
@@ -75,7 +70,7 @@ func TestSecondCopyOfDeletedRecordIsNotPending(t *testing.T) {
 }
 
 func TestCopyOfRejectedCopyIsNotPendingAfterCommitHasExpired(t *testing.T) {
-	withAndWithoutProgressTopic(t, func(m *loopModel) {
+	withCarry(t, func(m *loopModel) {
 		original := m.timer(15)
 		accepted := m.carry(original)
 		rejected := m.carry(original)
@@ -100,7 +95,7 @@ func (m *loopModel) replaceByCopies() (other, replacement delay.Record) {
 }
 
 func TestCopyOfReplacedRecordIsNotPendingAfterRestart(t *testing.T) {
-	withAndWithoutProgressTopic(t, func(m *loopModel) {
+	withCarry(t, func(m *loopModel) {
 		other, replacement := m.replaceByCopies()
 		require.Empty(m.t, m.runFor(3*time.Second))
 		m.requirePending(other, replacement)
@@ -108,7 +103,7 @@ func TestCopyOfReplacedRecordIsNotPendingAfterRestart(t *testing.T) {
 }
 
 func TestCopyOfReplacedRecordStaysReplacedOnceReplacementIsSent(t *testing.T) {
-	withAndWithoutProgressTopic(t, func(m *loopModel) {
+	withCarry(t, func(m *loopModel) {
 		other, replacement := m.replaceByCopies()
 		require.Equal(m.t, []int64{replacement.Offset}, m.runFor(8*time.Second))
 		m.requirePending(other)
@@ -117,7 +112,7 @@ func TestCopyOfReplacedRecordStaysReplacedOnceReplacementIsSent(t *testing.T) {
 
 // A record that is due after its deadline shows only when it is read that another group has dead-lettered it.
 func TestCopyDoesNotReplaceRecordThatAnotherGroupHasCompleted(t *testing.T) {
-	withProgressTopic(t, true, func(m *loopModel) {
+	withCarry(t, func(m *loopModel) {
 		other := m.timer(19)
 		lastSent := m.timer(4) // The first hold ends at its due time.
 		m.runFor(3 * time.Second)

@@ -159,7 +159,6 @@ func (m *loopModel) scan() (free, waiting []int64) {
 	p := NewPartition(m.source, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, 0, bounds, m.progress.latest, time.Now())
 	loader := m.progress.loader(nil)
 	loader.lookups = m.lookups
-	loader.predicts = !m.exact
 	loader.Load(m.t.Context(), []*Partition{p})
 	sc := &scan{log: memoryLog{m.records}, p: p, filter: &Filter{}, from: p.first(), capacity: 32 << m.r.IntN(4), progress: &progress{}}
 	require.NoError(m.t, sc.run(m.t.Context(), func(w *matchSet) error {
@@ -175,14 +174,23 @@ func (m *loopModel) scan() (free, waiting []int64) {
 	return free, waiting
 }
 
-// What a scan calls pending is what the next scheduler sends, and what it calls held is what that scheduler holds.
+// requireAgreement requires that the next scheduler sends what a scan calls pending, and holds what it calls held.
+func (m *loopModel) requireAgreement() (waiting []int64) {
+	free, waiting := m.scan()
+	s := m.startScheduler(m.t)
+	require.Equal(m.t, fmt.Sprint(free), fmt.Sprint(m.sentWithin(loopMaxDelay*time.Millisecond)), "pending")
+	m.decide(s, 0)
+	require.Equal(m.t, fmt.Sprint(waiting), fmt.Sprint(m.sentWithin(3*time.Second)), "held")
+	return waiting
+}
+
 func TestScanAgreesWithThePartitionLoop(t *testing.T) {
 	var compared []int64
 	for seed := range testseed.Range(t, 800) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 1))
-				m := &loopModel{loopCluster: &loopCluster{exact: r.IntN(3) > 0}, t: t, r: r}
+				m := &loopModel{loopCluster: &loopCluster{}, t: t, r: r}
 				m.source = scheduler.Source{
 					Rules: &delay.Rules{MaxDelay: time.Hour}, Carry: r.IntN(2) == 0, Candidate: r.IntN(4) == 0, NamesPerKey: r.IntN(2) == 0,
 				}
@@ -194,12 +202,7 @@ func TestScanAgreesWithThePartitionLoop(t *testing.T) {
 					m.whileStopped()
 				}
 
-				free, waiting := m.scan()
-				s := m.startScheduler(t)
-				require.Equal(t, fmt.Sprint(free), fmt.Sprint(m.sentWithin(loopMaxDelay*time.Millisecond)), "pending")
-				m.decide(s, 0)
-				require.Equal(t, fmt.Sprint(waiting), fmt.Sprint(m.sentWithin(3*time.Second)), "held")
-				compared = slices.Concat(compared, waiting)
+				compared = slices.Concat(compared, m.requireAgreement())
 			})
 		})
 	}

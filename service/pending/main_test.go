@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testleak"
+	"delay-scheduler/service/pending/pendingtest"
 )
 
 func TestMain(m *testing.M) { testleak.Main(testkafka.Suite(m)) }
@@ -93,15 +94,16 @@ func (f *fixture) at(o int64) delay.Position {
 }
 
 func (f *fixture) tracker(nonce uint64) *offset.Tracker {
-	tracker := offset.New(offset.Options{TopicID: f.id(), Nonce: nonce, Fingerprint: f.sources.Of(f.topic).Fingerprint})
-	tracker.SetFormat(offset.DS2)
-	return tracker
+	return offset.New(offset.Options{TopicID: f.id(), Nonce: nonce, Fingerprint: f.sources.Of(f.topic).Fingerprint})
 }
 
 func (f *fixture) commit(tracker *offset.Tracker) {
-	e := tracker.Encode(4096)
-	commits := map[string]map[int32]connection.Committed{f.topic: {1: {Offset: e.Offset, Metadata: e.Metadata}}}
-	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, commits))
+	e := pendingtest.Encode(f.t, tracker)
+	f.store(connection.Committed{Offset: e.Offset, Metadata: e.Metadata})
+}
+
+func (f *fixture) store(commit connection.Committed) {
+	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{f.topic: {1: commit}}))
 }
 
 func (f *fixture) show(o int64) *Detail {

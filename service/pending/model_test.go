@@ -134,8 +134,7 @@ func generate(r *rand.Rand, partition int32) (log []delay.Record, all []*truth) 
 	return log, all
 }
 
-// schedule simulates a scheduler that has read part of the log, and returns its commit. With a progress topic,
-// the commit has exact offsets.
+// schedule simulates a scheduler that has read part of the log, and returns its commit.
 func schedule(tb testing.TB, r *rand.Rand, all []*truth, progress *memoryProgress) connection.Committed {
 	if r.IntN(5) == 0 {
 		return connection.Committed{Offset: -1}
@@ -186,21 +185,16 @@ func schedule(tb testing.TB, r *rand.Rand, all []*truth, progress *memoryProgres
 		if in.due > now {
 			break
 		}
-		if tracker.Due(in.at.Offset, in.due, in.lane); r.IntN(6) > 0 && tracker.IsPending(in.at.Offset) {
-			tracker.Complete(in.at.Offset, in.due, in.lane)
+		if tracker.Due(in.at.Offset, in.due); r.IntN(6) > 0 && tracker.IsPending(in.at.Offset) {
+			tracker.Complete(in.at.Offset, in.due)
 			in.state, in.sent = StateDone, true
 		}
-		if progress != nil && r.IntN(40) == 0 {
+		if r.IntN(40) == 0 {
 			commitExactly(tb, tracker, progress, true)
 		}
 	}
-	if progress != nil {
-		tracker.UseExact()
-		tracker.Postpone(r.IntN(4) == 0) // If true, the commit does not say up to which due time records were sent.
-		return commitExactly(tb, tracker, progress, r.IntN(2) == 0)
-	}
-	e := tracker.Encode(32767)
-	return connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	tracker.Postpone(r.IntN(4) == 0) // If true, the commit does not say up to which due time records were sent.
+	return commitExactly(tb, tracker, progress, r.IntN(2) == 0)
 }
 
 func randomFilter(r *rand.Rand) (f Filter, matches func(*truth) bool) {
@@ -264,10 +258,7 @@ func TestScanOfRandomLogsMatchesReferenceModel(t *testing.T) {
 		for n := range int32(1 + r.IntN(3)) {
 			records, all := generate(r, n)
 			end := records[len(records)-1].Offset + 1
-			var progress *memoryProgress
-			if r.IntN(3) > 0 {
-				progress = &memoryProgress{}
-			}
+			progress := &memoryProgress{}
 			p := NewPartition(modelSource, kafkaadmin.TopicInfo{Name: modelTopic, ID: modelID}, n, kafkaadmin.Bounds{End: end, Stable: end}, schedule(t, r, all, progress), time.Now())
 			if p.Unreadable() != nil {
 				chains++

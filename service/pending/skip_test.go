@@ -1,6 +1,7 @@
 package pending
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -22,17 +23,15 @@ func (f *fixture) commitTimers(timers, end int64, exact bool, epoch int32) {
 		sent = append(sent, at)
 	}
 	tracker := f.tracker(1)
-	tracker.AllowSkips(true)
 	readAll(tracker, end, sent...)
-	e := tracker.Encode(4096)
-	commit := connection.Committed{Offset: e.Offset, Metadata: e.Metadata}
+	commit := connection.Committed{Metadata: predictedCommits(f.t)[fmt.Sprintf("%d timers, %d sent", timers, end-timers)]}
 	if exact {
 		progress := &memoryProgress{}
 		f.loader.open = progress.loader(nil).open
 		commit = commitExactly(f.t, tracker, progress, true)
 	}
 	commit.Epoch = offset.EpochOf(epoch)
-	require.NoError(f.t, f.admin.Commit(f.t.Context(), f.config.Group.ID, map[string]map[int32]connection.Committed{f.topic: {1: commit}}))
+	f.store(commit)
 }
 
 func TestSearchesFetchLittleMoreThanThePendingRecords(t *testing.T) {

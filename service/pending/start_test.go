@@ -34,10 +34,10 @@ func TestOverdueRecordsAreHeldAfterChangeOfGroup(t *testing.T) {
 	})
 }
 
-func TestUnorderedGroupCausesHoldOnlyIfItHasSentMore(t *testing.T) {
+func TestOtherGroupCausesHoldOnlyIfItHasSentMore(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		const backlog = 10
-		for _, c := range []struct{ ours, theirs, held int64 }{{ours: 4, theirs: 0}, {ours: 0, theirs: 4, held: backlog + 1}} {
+		for _, c := range []struct{ ours, theirs, held int64 }{{ours: 4, theirs: 0}, {ours: 0, theirs: 4, held: backlog}} {
 			f := newFixture(t, b, nil)
 			f.produce(f.delayed("", "later", time.Hour))
 			for range backlog {
@@ -51,10 +51,10 @@ func TestUnorderedGroupCausesHoldOnlyIfItHasSentMore(t *testing.T) {
 					due, lane := r.Due.UnixMilli(), offset.LaneOf(r.Target)
 					tracker.Read(at, due, lane, false)
 					if at > 0 {
-						tracker.Due(at, due, lane)
+						tracker.Due(at, due)
 					}
 					if at > 0 && at <= n || at > backlog {
-						tracker.Complete(at, due, lane)
+						tracker.Complete(at, due)
 					}
 				}
 				f.commit(tracker)

@@ -25,7 +25,6 @@ func (f *fixture) commitProgress(c *config.Config) {
 	tracker.Advance(2)
 	j := tracker.Journal()
 	j.NextWrite(4096, 0, time.Hour)
-	tracker.UseExact()
 	w := j.WriteNow(4096, 0)
 	require.NoError(f.t, w.Run(f.t.Context(), log, "orders-delay", 0))
 	j.Finish(w)
