@@ -33,7 +33,7 @@ func TestPendingFilterTimeWithoutDateMeansToday(t *testing.T) {
 
 func TestRescheduleUsesDueTimeShownInPreview(t *testing.T) {
 	t.Parallel()
-	brokers := broker(t, "orders-delay")
+	_, brokers, _ := dev(t, t.TempDir())
 	produceTo(t, brokers, delayed("k", "n", 2*time.Hour))
 
 	r := testcli.RequireOK(t, pendingOn(t, brokers)("reschedule", "--due-before", "3h", "--delay", "5h", "--yes", "-o", "json"))

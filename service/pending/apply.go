@@ -13,7 +13,6 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio/produce"
-	"delay-scheduler/service/cluster/sourcelog"
 )
 
 // Outcome is the result of a cancel, reschedule or release for one record.
@@ -47,9 +46,6 @@ type Result struct {
 	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the position of the record that was appended to make the change.
 	Written delay.Position `json:"written,omitzero"`
-	// Replaced is true if no scheduler could apply the reschedule, so the record was replaced by a new one. The new record has the
-	// same delay-name, the new due time and another delay-id.
-	Replaced bool `json:"replaced,omitempty"`
 }
 
 // Summary counts the results of a change.
@@ -105,12 +101,20 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 }
 
 func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), onProgress Progress) error {
-	group, err := s.awaitStableGroup(ctx, plan.change.Timeout)
+	if err := s.requireWrite(ctx, plan); err != nil {
+		return err
+	}
+	await := s.awaitStableGroup
+	if plan.needsScheduler() && !plan.change.DryRun {
+		await = s.awaitMembers
+	}
+	group, err := await(ctx, plan.change.Timeout)
 	if err != nil {
 		return err
 	}
-	if err := s.requireWrite(ctx, plan); err != nil {
-		return err
+	var missing string
+	if len(group.Members) == 0 && !plan.change.DryRun {
+		missing = "no scheduler is running, and only a scheduler can change a due time: start one, and try again"
 	}
 	began := wall.Now()
 	scans := make([]*scan, len(plan.scans))
@@ -121,7 +125,7 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 	return s.withLog(func(log Log) error {
 		return runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
 			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: len(group.Members) > 0}
-			c.owner = &owner{missing: whyNoOwners(group), first: sc.p.set}
+			c.owner = &owner{missing: missing, first: sc.p.set}
 			c.rejections = map[int64]int{}
 			c.began = began
 			defer c.close()
@@ -303,21 +307,16 @@ func (c *changer) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.follow(ctx, bounds[c.p.number].Stable, nil)
+	return c.follow(ctx, bounds[c.p.number].Stable)
 }
 
-// follow continues reading the partition up to the offset end, and updates the state of the records selected for the change. If
-// observe is not nil, it is called for each record that cancels or replaces others, except the scheduler's copies (carry).
-func (c *changer) follow(ctx context.Context, end int64, observe func(*delay.Record, sourcelog.Effect)) (err error) {
+// follow continues reading the partition up to the offset end, and updates the state of the records selected for the change.
+func (c *changer) follow(ctx context.Context, end int64) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no record within %v: a transaction may be open", c.Timeout))
 	defer cancel()
 	c.w.next, err = c.p.read(ctx, c.reader, c.w.next, end, func(records []delay.Record, _ int64) bool {
 		for i := range records {
-			effect := c.p.effectOf(&records[i])
-			c.w.apply(&records[i], effect)
-			if observe != nil && effect.Kind != delay.NoEffect && effect.verdict != undecided {
-				observe(&records[i], effect.Effect)
-			}
+			c.w.apply(&records[i], c.p.effectOf(&records[i]))
 		}
 		return true
 	})

@@ -43,20 +43,18 @@ func TestCancelAndRescheduleStoreOperatorAndReason(t *testing.T) {
 	require.ErrorContains(t, err, "the reason has 501 bytes")
 }
 
-func TestRescheduleByReplacementStoresWhoRescheduled(t *testing.T) {
+// Up to release 1.1.0, a reschedule could write a new record with the same name.
+func TestStoredReplacementSaysWhoRescheduled(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
-	f.produce(f.delayed("a", "a", time.Hour))
-	f.apply(f.plan(Change{Action: Reschedule, Filter: byName("a"), Due: tomorrow(), By: "ann"}))
+	change := `{"action":"reschedule","by":"ann","at":"2026-12-24T09:00:00.123Z"}`
+	f.produce(f.delayed("a", "a", time.Hour), f.delayed("a", "a", day, delay.HeaderDelayChange, change))
+	require.Equal(t, map[int64]State{1: StatePending}, f.states())
+
 	f.apply(f.plan(Change{Action: Cancel, Filter: byName("a"), By: "bob"}))
+
+	require.Equal(t, StateReplaced, f.show(0).State)
 	require.Equal(t, []string{"reschedule ann"}, who(f.show(0).Changes))
 	require.Equal(t, []string{"reschedule ann", "cancel bob"}, who(f.show(1).Changes))
-
-	f.produce(f.delayed("b", "old", time.Hour))
-	f.race(f.delayed("b", "newer", time.Hour))
-	results, _ := f.apply(f.plan(Change{Action: Reschedule, Filter: byName("b"), Due: tomorrow(), By: "ann"}))
-	restored := f.show(results[0].Written.Offset)
-	require.Equal(t, "newer", restored.Content.Value.Text)
-	require.Empty(t, restored.Changes, "the producer's record was only written again")
 }
 
 // smallTopic refuses records of more than limit bytes.

@@ -11,6 +11,9 @@ import (
 	"delay-scheduler/internal/offset"
 )
 
+// writeAllowance is the time allowed for writing a cancel. A record that is due sooner could be sent before the write lands.
+const writeAllowance = 5 * time.Second
+
 // cancel cancels records from the start of a batch, and returns how many it handled. It usually appends a control record that
 // lists their offsets. If the scheduler has just copied a record to a new offset, that offset is cancelled too.
 func (c *changer) cancel(ctx context.Context, batch []entry) (n int, err error) {
@@ -84,7 +87,7 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 	a.byName = byName
 	// Read the log up to our cancel: a record of the batch may have been cancelled, replaced or copied to a new offset just
 	// before the cancel was written.
-	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1, nil)
+	a.unread = c.follow(context.WithoutCancel(ctx), a.offset+1)
 	if !byName && a.unread == nil {
 		a.set = c.awaitReceipt(ctx, a.offset, batch)
 	}

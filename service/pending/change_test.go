@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/pending/pendingtest"
 )
 
 func TestRecordsCanBeCancelledWhileNoSchedulerRuns(t *testing.T) {
@@ -47,6 +48,7 @@ func TestCancelAndReleaseSkipRecordsWrittenAfterPreview(t *testing.T) {
 		f := newFixture(t, testkafka.Fake(t), nil)
 		f.produce(f.delayed("a", "old", time.Hour))
 		plan := f.plan(Change{Action: action, All: true})
+		f.own()
 		f.produce(f.delayed("a", "new", time.Hour), f.delayed("b", "other", time.Hour))
 		before := f.pending()
 
@@ -76,7 +78,7 @@ func TestCancelOfDueRecordIsUnconfirmedIfPartitionOwnerChanges(t *testing.T) {
 		if tracker.AddReceipt(offset.NewReceipt(9, outcomes)); len(outcomes) == 0 {
 			tracker.DropReceipts()
 		}
-		set, err := offset.Decode(tracker.Encode(4096).Metadata, f.id(), 0)
+		set, err := offset.Decode(pendingtest.Encode(t, tracker).Metadata, f.id(), 0)
 		require.NoError(t, err)
 		return set
 	}
@@ -103,14 +105,15 @@ func TestCancelOfDueRecordIsUnconfirmedIfPartitionOwnerChanges(t *testing.T) {
 	}
 }
 
-func TestReschedulingByReplacementNeedsDelayNameAndDistantDueTime(t *testing.T) {
+func TestRescheduleKeepsContentAndRefusesTimeBeyondMaxDelayOrDeadline(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newFixture(t, b, testkafka.LogAppendTime())
 		in := func(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
 		f.produce(
-			f.delayed("a", "a", time.Hour, "trace", "1", delay.HeaderNextRetryTime, in(2*time.Hour)), f.delayed("", "unnamed", time.Hour),
-			f.delayed("near", "near", 30*time.Second), f.delayed("expires", "expires", time.Hour, delay.HeaderDelayExpiresAt, in(3*time.Hour)),
+			f.delayed("a", "a", time.Hour, "trace", "1", delay.HeaderNextRetryTime, in(2*time.Hour)),
+			f.delayed("expires", "expires", time.Hour, delay.HeaderDelayExpiresAt, in(3*time.Hour)),
 		)
+		f.own()
 		due := time.UnixMilli(time.Now().Add(5 * time.Hour).UnixMilli())
 		want := f.pending()
 		want["a"] = due
@@ -119,9 +122,9 @@ func TestReschedulingByReplacementNeedsDelayNameAndDistantDueTime(t *testing.T) 
 		outcomes := f.outcomes(Change{Action: Reschedule, All: true, Due: due})
 
 		require.Equal(t, map[int64]Outcome{0: Refused}, tooFar)
-		require.Equal(t, map[int64]Outcome{0: Rescheduled, 1: Refused, 2: Refused, 3: Refused}, outcomes)
+		require.Equal(t, map[int64]Outcome{0: Rescheduled, 1: Refused}, outcomes)
 		require.Equal(t, want, f.pending())
-		d := f.show(4)
+		d := f.show(0)
 		require.Equal(t, "key-a", *d.Key)
 		require.Equal(t, "trace", d.Content.Headers[0].Name)
 	})
@@ -130,6 +133,7 @@ func TestReschedulingByReplacementNeedsDelayNameAndDistantDueTime(t *testing.T) 
 func TestRescheduleAcceptsTimeBeyondRetentionByDefault(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), map[string]string{"retention.ms": "7200000"})
 	f.produce(f.delayed("a", "a", time.Hour))
+	f.own()
 	require.Equal(t, map[int64]Outcome{0: Rescheduled}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(3 * time.Hour)}))
 }
 
@@ -137,6 +141,7 @@ func TestRescheduleRefusesTimeBeyondRetention(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		f := newSourceFixture(t, b, map[string]string{"retention.ms": "7200000"}, "carry: false")
 		f.produce(f.delayed("a", "a", time.Hour))
+		f.own()
 
 		require.Equal(t, map[int64]Outcome{0: Refused}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(3 * time.Hour)}))
 		require.Equal(t, map[int64]Outcome{0: Rescheduled}, f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(90 * time.Minute)}))
@@ -164,7 +169,7 @@ func TestRescheduleLosesToConcurrentCancelOrReplacement(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, testkafka.Fake(t), nil)
 			f.produce(f.delayed("a", "old", time.Hour), f.delayed("b", "b", time.Hour))
-			f.race(tc.rivals(f)...)
+			f.own().beforeCopies = func() { f.produce(tc.rivals(f)...) }
 			due := time.Now().Add(day)
 
 			outcomes := f.outcomes(Change{Action: Reschedule, All: true, Due: due})
@@ -188,6 +193,7 @@ func TestRescheduleAndCancelReachMoreRecordsThanFitInMemory(t *testing.T) {
 		records[i] = f.delayed(strconv.Itoa(i), strings.Repeat("x", 5000), time.Hour)
 	}
 	f.produce(records...)
+	f.own()
 	pendingFrom := func(t time.Time) int64 {
 		stats, err := f.Stats(f.t.Context(), StatsQuery{Filter: Filter{DueFrom: t}}, nil)
 		require.NoError(f.t, err)

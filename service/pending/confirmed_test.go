@@ -75,7 +75,7 @@ func TestCancelOfReplacedRecordSaysThatItsReplacementMayWait(t *testing.T) {
 	f := newFixture(t, testkafka.Fake(t), nil)
 	f.produce(f.delayed("a", "a", time.Hour))
 	before := f.plan(Change{Action: Cancel, All: true})
-	f.outcomes(Change{Action: Reschedule, All: true, Due: tomorrow()})
+	f.produce(f.delayed("a", "a", day))
 	for _, plan := range []*Plan{before, f.plan(Change{Action: Cancel, Positions: []delay.Position{f.at(0)}})} {
 		results, _ := f.apply(plan)
 		require.Contains(t, results[0].Detail, "may still wait")

@@ -156,18 +156,20 @@ func TestLargestBulkCancelFindsRecordsCarriedAfterPreview(t *testing.T) {
 	require.Empty(t, f.records(Filter{}))
 }
 
-func TestRescheduleDropsCarryHeader(t *testing.T) {
+func TestCarriedRecordIsRescheduledByItsFirstPosition(t *testing.T) {
 	f := newCarryFixture(t, map[string]string{"retention.ms": "7200000"})
 	first := f.delayed("a", "a", time.Hour)
 	f.produce(first)
-	f.race(f.copyOf(f.carry(first)[0])) // The scheduler's copy must not be taken for a producer's replacement.
-	due := time.UnixMilli(time.Now().Add(day).UnixMilli())
+	carried := f.carry(first)
+	f.own().beforeCopies = func() { f.carry(carried...) } // The scheduler's copy must not be taken for a producer's replacement.
+	due := tomorrow()
 
-	require.Equal(t, map[int64]Outcome{1: Rescheduled}, f.outcomes(Change{Action: Reschedule, Positions: []delay.Position{f.at(0)}, Due: due}))
+	results, _ := f.apply(f.plan(Change{Action: Reschedule, Positions: []delay.Position{f.at(0)}, Due: due}))
 
 	records := f.records(Filter{})
 	require.Len(t, records, 1)
-	require.Equal(t, []any{f.at(3), false, ""}, []any{records[0].Position, records[0].Carried, records[0].Refused})
+	require.Equal(t, []any{results[0].Written, false, ""}, []any{records[0].Position, records[0].Carried, records[0].Refused})
+	require.Equal(t, Rescheduled, results[0].Outcome)
 	require.True(t, due.Equal(records[0].Due))
 }
 
@@ -192,10 +194,12 @@ func TestCopyIsListedOnlyIfOriginalWasPending(t *testing.T) {
 	tracker.ExpectCopies()
 	tracker.ObserveLog(0, 4)
 	due, lane := sent.Timestamp.UnixMilli(), offset.LaneOf("orders")
-	tracker.Read(0, due+time.Hour.Milliseconds(), lane, false)
+	for at := range int64(3) {
+		tracker.Read(at, due+time.Hour.Milliseconds(), lane, false)
+	}
 	tracker.Read(3, due, lane, false)
-	tracker.Due(3, due, lane)
-	tracker.Complete(3, due, lane)
+	tracker.Due(3, due)
+	tracker.Complete(3, due)
 	f.commit(tracker)
 	f.deleteBefore(2)
 	f.carry(deleted, deleted, renamed, sent, twice, twice, cancelled) // at offsets 7 to 13

@@ -129,9 +129,7 @@ func (s *Service) countRescheduled(ctx context.Context, log Log, x *Extent, narr
 		sc.content.next = math.MaxInt64 // The limit on candidates is for the records to change.
 		sc.wants = func(e entry, target string) bool {
 			isSelected := selected.wants(e, target) && selected.filter.hasRequest(e.due, target) && selected.ranks.has(sc.p, e)
-			isCopy := e.is(rescheduled) && e.first < r.below
-			isReplacement := e.is(rewritten) && e.first >= r.below
-			return !isSelected && (isCopy || isReplacement)
+			return !isSelected && e.is(rescheduled) && e.first < r.below
 		}
 		scans = append(scans, sc)
 	}

@@ -27,7 +27,6 @@ const (
 	redundant    // a copy of a pending record that the scheduler rejected, and never sends
 	rescheduled  // a copy that a reschedule wrote, or the scheduler's later copy of that record
 	carriedSince // such a later copy
-	rewritten    // a named record that a reschedule wrote in place of another
 	otherDue     // the due time is uncertain: it is unknown whether the scheduler accepted a reschedule
 	expiresFirst // the record would expire by the new due time that a release or reschedule gives it
 	expiresEarly // the record is due after its deadline, so a scheduler may dead-letter it as soon as it reads it

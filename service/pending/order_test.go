@@ -49,6 +49,7 @@ func TestRescheduledRecordsKeepTheOrderShownInPreview(t *testing.T) {
 			f := newFixture(t, testkafka.Fake(t), nil)
 			f.capacity = tc.capacity
 			want, due := f.scrambled(30, tc.size), time.Now().Add(day)
+			f.own()
 			plan := f.plan(Change{Action: Reschedule, All: true, Due: due})
 			require.Equal(t, want[:sampleSize], namesOf(plan.Sample))
 

@@ -18,6 +18,8 @@ const (
 	lastPoll  = 250 * time.Millisecond
 	// stopGrace is how long a stopped reschedule still waits for the scheduler to accept or reject the copies already written.
 	stopGrace = 2 * time.Second
+	// maxRepairs limits the retries after a race with the scheduler.
+	maxRepairs = 5
 )
 
 // owner is what a reschedule knows about the scheduler that owns the partition. A reschedule appends a copy of each record
@@ -29,17 +31,17 @@ type owner struct {
 	givenUp int         // the number of records whose copies were all rejected
 }
 
-// whyNoOwners returns why a group's schedulers cannot accept the record copies that a reschedule writes, or "" if they can.
-func whyNoOwners(g preflight.Group) string {
-	if len(g.Members) == 0 {
-		return "no scheduler is running: start one"
-	}
-	for _, m := range g.Members {
-		if !m.Subscription.Progress {
-			return fmt.Sprintf("member %s does not use the progress topic: run scheduler check to see why", m.Name())
+// awaitMembers is like awaitStableGroup, but also waits up to timeout for a first member, because a restart leaves none for a moment.
+func (s *Service) awaitMembers(ctx context.Context, timeout time.Duration) (preflight.Group, error) {
+	for deadline := time.Now().Add(timeout); ; {
+		group, err := s.awaitStableGroup(ctx, timeout)
+		if err != nil || len(group.Members) > 0 || !time.Now().Before(deadline) {
+			return group, err
+		}
+		if !wait.Sleep(ctx, lastPoll) {
+			return group, context.Cause(ctx)
 		}
 	}
-	return ""
 }
 
 const keepsRejecting = "the scheduler keeps rejecting the change, because the record is being sent or its index is full (degraded reason budget): try again later"

@@ -22,6 +22,8 @@ const (
 	// MaxPositions is the most positions in one change. A filter has no limit.
 	MaxPositions = 100_000
 	sampleSize   = 10
+	// pastAllowance is how far a new due time may be in the past. A delay of 0 has passed when it is validated.
+	pastAllowance = 3 * time.Second
 )
 
 // ErrUnknownState means that a change was refused, because the progress topic cannot be read to tell whether a
@@ -77,7 +79,7 @@ func (c *Change) validate(now time.Time) error {
 		return invalidf("the timeout is %v, must be positive", c.Timeout)
 	case (c.Action == Reschedule) == c.Due.IsZero():
 		return invalidf("reschedule needs a due time, and only reschedule takes one")
-	case c.Action == Reschedule && c.Due.Before(now.Add(-releaseAfter)):
+	case c.Action == Reschedule && c.Due.Before(now.Add(-pastAllowance)):
 		return invalidf("the due time %s is in the past: use release to send records now", utc(c.Due))
 	}
 	if err := audit.Check(c.By, c.Reason); err != nil {
@@ -92,10 +94,6 @@ type Plan struct {
 	Unnamed int64    `json:"unnamed"` // how many of the matched records have no delay-name
 	Sample  []Record `json:"sample"`  // the matched records that are due first
 	Basis   Basis    `json:"basis"`
-	// WhyReplace says why the running schedulers cannot reschedule or release records, and how to fix that. It is empty if they
-	// can. If it is set, the change falls back to replacing each record that has a delay-name by a new record with a new
-	// delay-id, and refuses records without a delay-name.
-	WhyReplace string `json:"why_replace,omitempty"`
 	// BeyondLimit counts the further matches that Change.Limit leaves out.
 	BeyondLimit int64 `json:"beyond_limit,omitempty"`
 	Unreadable  int64 `json:"unreadable,omitempty"` // see Listing.Unreadable
@@ -116,13 +114,8 @@ type Plan struct {
 	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
 }
 
-// Changeable returns the most records that the action can change: all matches or, if WhyReplace is set, those with a delay-name.
-func (p *Plan) Changeable() int64 {
-	if p.WhyReplace != "" {
-		return p.Matched - p.Unnamed
-	}
-	return p.Matched
-}
+// needsScheduler reports whether the change can be made only while a scheduler runs.
+func (p *Plan) needsScheduler() bool { return p.change.Action != Cancel && p.Matched > 0 }
 
 // Plan counts the records that a change applies to. It writes nothing. A cancel just after a group's start waits for its first commits.
 func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
@@ -153,7 +146,6 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 		return nil, err
 	}
 	if c.Action != Cancel {
-		plan.WhyReplace = whyNoOwners(group)
 		for _, sc := range scans {
 			sc.p.newDue = cmp.Or(c.Due, wall.Now()).UnixMilli()
 		}
@@ -217,11 +209,14 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 	}
 	plan.Basis = snap.describe()
 	plan.Unreadable, _ = snap.unreadable()
-	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings()...)
+	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings(len(group.Members))...)
 	return plan, nil
 }
 
-func (p *Plan) warnings() (notes []string) {
+func (p *Plan) warnings(members int) (notes []string) {
+	if p.needsScheduler() && members == 0 {
+		notes = append(notes, fmt.Sprintf("no scheduler is running: the change waits up to %v for one, and is refused without it", p.change.Timeout))
+	}
 	if p.expiring > 0 {
 		notes = append(notes, fmt.Sprintf(
 			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", p.expiring, p.Matched))

@@ -38,7 +38,7 @@ func maxDelayNote(unchecked, matched int64) string {
 	return fmt.Sprintf("%d of the %d matches may be dead-lettered: %s. If you have raised max_delay, roll it out first", unchecked, matched, maxDelayWarning)
 }
 
-// recordNewDue reports the result of a record's copy or replacement, with a warning if the scheduler may refuse the new time.
+// recordNewDue reports the result of a record's copy, with a warning if the scheduler may refuse the new time.
 func (c *changer) recordNewDue(r Result) {
 	postponed := !r.NewDue.IsZero() && c.postpones(r.Due.UnixMilli())
 	if postponed && c.p.hasOtherRefusals(cmp.Or(c.owner.answer, c.p.set)) {

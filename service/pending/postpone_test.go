@@ -14,30 +14,26 @@ import (
 func TestPostponementWarnsIfSchedulerRefusesOtherRecords(t *testing.T) {
 	const otherRefusals, otherDues = 1 << 32, 1
 	for name, c := range map[string]struct {
-		differs           uint64
-		extended, stopped bool
-		after             time.Duration
-		warns             bool
+		differs  uint64
+		extended bool
+		after    time.Duration
+		warns    bool
 	}{
-		"other refusals":               {differs: otherRefusals, after: 3 * time.Hour, warns: true},
-		"other refusals, marked":       {differs: otherRefusals, extended: true, after: 3 * time.Hour, warns: true},
-		"other refusals, no scheduler": {differs: otherRefusals, stopped: true, after: 3 * time.Hour, warns: true},
-		"other refusals, earlier":      {differs: otherRefusals, after: time.Hour},
-		"same rules":                   {after: 3 * time.Hour},
-		"same rules, marked":           {extended: true, after: 3 * time.Hour},
-		"other due times, marked":      {differs: otherDues, extended: true, after: 3 * time.Hour},
+		"other refusals":          {differs: otherRefusals, after: 3 * time.Hour, warns: true},
+		"other refusals, marked":  {differs: otherRefusals, extended: true, after: 3 * time.Hour, warns: true},
+		"other refusals, earlier": {differs: otherRefusals, after: time.Hour},
+		"same rules":              {after: 3 * time.Hour},
+		"same rules, marked":      {extended: true, after: 3 * time.Hour},
+		"other due times, marked": {differs: otherDues, extended: true, after: 3 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, testkafka.Fake(t), nil)
 			tracker := offset.New(offset.Options{TopicID: f.id(), Nonce: 1, Fingerprint: f.sources.Of(f.topic).Fingerprint ^ c.differs})
-			tracker.SetFormat(offset.DS2)
 			if c.extended {
 				tracker.MarkExtended()
 			}
-			if !c.stopped {
-				f.own().tracker = tracker
-			}
+			f.own().Tracker = tracker
 			f.commit(tracker)
 			due := time.Now().Add(2 * time.Hour).Format(time.RFC3339)
 			for _, name := range []string{"first", "second"} {
@@ -50,7 +46,6 @@ func TestPostponementWarnsIfSchedulerRefusesOtherRecords(t *testing.T) {
 				require.Equal(t, c.warns, strings.Contains(notes, "1 of the 1 matches may be dead-lettered"), notes)
 				results, _ := f.apply(plan)
 				require.Equal(t, outcome, results[0].Outcome, results[0].Detail)
-				require.Equal(t, c.stopped, results[0].Replaced)
 				require.Equal(t, c.warns, strings.Contains(results[0].Detail, "its own max_delay"), results[0].Detail)
 			}
 		})

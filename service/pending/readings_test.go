@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/pending/pendingtest"
 )
 
 func (f *fixture) reminder(key string) *kgo.Record {
@@ -25,7 +26,9 @@ func (f *fixture) pendingValues() []string { return slices.Sorted(maps.Keys(f.pe
 func TestRescheduleIgnoresCancelOfSameNameUnderOtherRecordKey(t *testing.T) {
 	f := newSourceFixture(t, testkafka.Fake(t), nil, "names: key")
 	f.produce(f.reminder("ann"), f.reminder("bob"), f.cancelOf("reminder"))
-	f.race(f.record("bob", "", delay.HeaderDelayCancel, "reminder"))
+	tracker := f.tracker(1)
+	tracker.ScopeNames(true, -1)
+	f.ownWith(tracker).beforeCopies = func() { f.produce(f.record("bob", "", delay.HeaderDelayCancel, "reminder")) }
 
 	outcomes := f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(day)})
 
@@ -42,8 +45,15 @@ func TestExistingDelayNamesStayPerRecordKeyAfterConfigChange(t *testing.T) {
 	f.commit(tracker)
 
 	require.Equal(t, []string{"ann", "bob", "stranger"}, f.pendingValues())
+	next := f.tracker(2)
+	set, err := offset.Decode(pendingtest.Encode(t, tracker).Metadata, f.id(), 0)
+	require.NoError(t, err)
+	next.Restore(set)
+	next.ScopeNames(false, 4)
+	f.ownWith(next)
 	outcomes := f.outcomes(Change{Action: Reschedule, All: true, Due: time.Now().Add(day)})
-	require.Equal(t, map[int64]Outcome{0: Refused, 1: Refused, 3: Rescheduled}, outcomes, "replacements would end each other")
+	require.Equal(t, map[int64]Outcome{0: Rescheduled, 1: Rescheduled, 3: Rescheduled}, outcomes)
+	require.Equal(t, []string{"ann", "bob", "stranger"}, f.pendingValues())
 }
 
 func TestRecordStaysPendingIfOlderReleaseDeadLetteredItsCancel(t *testing.T) {
@@ -58,7 +68,7 @@ func TestRecordStaysPendingIfOlderReleaseDeadLetteredItsCancel(t *testing.T) {
 	old.Read(0, time.Now().Add(time.Hour).UnixMilli(), offset.LaneOf("orders"), false)
 	old.MarkExtended()
 	old.Read(1, offset.Refused, 0, true)
-	old.Complete(1, offset.Refused, 0)
+	old.Complete(1, offset.Refused)
 	f.commit(old)
 
 	require.Equal(t, []string{"survivor"}, f.pendingValues())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"delay-scheduler/delay"
@@ -15,7 +16,7 @@ import (
 
 // A reschedule appends a copy of the record with the new due time. The scheduler that owns the partition accepts the copy
 // only if the original is still pending. So the copy has no effect if the original was sent, cancelled or copied just
-// before. If no scheduler can accept copies, a named record is replaced instead; see replace.go.
+// before.
 
 // reschedule gives the records in todo the requested due time. It appends their copies in the order that the operator's preview
 // showed, because the scheduler sends records with equal due times in offset order.
@@ -51,15 +52,11 @@ func (c *changer) rescheduleSome(ctx context.Context, next []entry, fresh bool) 
 		if err := c.beginBatch(ctx); err != nil {
 			return n, nil, err
 		}
-		batch, whyNoCopy := c.nextBatch(todo, records)
-		switch {
-		case whyNoCopy != "":
-			err = c.replaceBatch(ctx, batch, records, whyNoCopy)
-		case !fresh && !c.DryRun && slices.ContainsFunc(batch, moved):
+		batch := todo[:min(len(todo), offset.MaxCopiesPerRequest)]
+		if !fresh && !c.DryRun && slices.ContainsFunc(batch, moved) {
 			return n, slices.Clone(todo), nil
-		default:
-			again, err = c.copyBatch(ctx, batch, records)
 		}
+		again, err = c.copyBatch(ctx, batch, records)
 		todo = todo[len(batch):]
 		if len(again) > 0 || err != nil {
 			return n, append(again, todo...), err
@@ -86,42 +83,18 @@ func (c *changer) beginBatch(ctx context.Context) error {
 	return c.catchUp(ctx)
 }
 
-// nextBatch returns the first records of todo that can be rescheduled in the same way. whyNoCopy is empty if that way is a
-// copy for the scheduler to accept. Otherwise it says why the records must be replaced instead.
-func (c *changer) nextBatch(todo []entry, records map[int64]*delay.Record) (_ []entry, whyNoCopy string) {
-	parser := c.p.newParser()
-	now := wall.Now()
-	why := func(e entry) string { return c.whyNoCopy(e, records[e.offset], parser, now) }
-	whyNoCopy = why(todo[0])
-	most := offset.MaxCopiesPerRequest
-	if whyNoCopy != "" {
-		most = delay.MaxControlOffsets
-	}
-	n := 1
-	for n < min(most, len(todo)) && why(todo[n]) == whyNoCopy {
-		n++
-	}
-	return todo[:n], whyNoCopy
-}
-
-// whyNoCopy returns why a record cannot be rescheduled with a copy that the scheduler accepts, or "" if it can. A
-// replacement by delay-name may still work. rec may be nil.
-func (c *changer) whyNoCopy(e entry, rec *delay.Record, parser *delay.Parser, now time.Time) string {
-	switch o := c.owner; {
+// whyNotAccepted returns why no scheduler would accept a copy of a record now, and what to do about it, or "".
+func (c *changer) whyNotAccepted(e entry) string {
+	o := c.owner
+	// The oldest record is exempt from a full commit, because only moving it makes room.
+	full := o.answer != nil && !o.answer.HasRoomForCopies(c.config.Commit.MetadataLimit) && e.offset > o.answer.Offset
+	switch {
 	case o.missing != "":
 		return o.missing
-	case o.answer != nil && !o.answer.HasRoomForCopies(c.config.Commit.MetadataLimit):
+	case full:
 		return "the partition's commit is full of rejected copies: wait until its oldest pending record is sent, or reschedule that one first"
 	case c.rejections[e.first] > maxRepairs:
 		return keepsRejecting
-	case rec == nil:
-		return ""
-	}
-	copied := *rec
-	copied.Headers = delay.RescheduledCopyOf(rec, c.p.id, c.newDue(e, now)).Headers
-	copied.Timestamp = now.UnixMilli()
-	if ref := c.p.judgeUnlisted(parser, &copied).Refusal; ref != nil && ref.Reason == delay.ReasonDelayOutOfRange {
-		return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time", c.p.source.Rules.MaxDelay)
 	}
 	return ""
 }
@@ -192,7 +165,7 @@ func (c *changer) prepareCopies(batch []entry, records map[int64]*delay.Record) 
 		due := c.newDue(e, now)
 		out := delay.RescheduledCopyOf(rec, c.p.id, due)
 		out.Timestamp = now.UnixMilli()
-		switch why := c.whyInvalid(parser, rec, &out); {
+		switch why := cmp.Or(c.whyInvalid(parser, rec, &out), c.whyNotAccepted(e)); {
 		case why != "":
 			c.report(e, Refused, why)
 		case c.DryRun:
@@ -225,4 +198,47 @@ func (c *changer) reportIfUnchangeable(e entry, rec *delay.Record) bool {
 		return false
 	}
 	return true
+}
+
+// whyInvalid returns why a copy would not be delivered, or "" if it would.
+func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *delay.Outgoing) string {
+	timestamps := []int64{out.Timestamp}
+	// The broker will set the new timestamp, so validate the record with the earliest and the
+	// latest timestamp that clock skew allows.
+	if original.AppendTime {
+		skew := c.config.Clock.MaxSkew.Milliseconds()
+		timestamps = []int64{out.Timestamp - skew, out.Timestamp + skew}
+	}
+	for _, timestamp := range timestamps {
+		rec := *original
+		rec.Timestamp = timestamp
+		rec.Headers = out.Headers
+		req := c.p.judgeUnlisted(parser, &rec)
+		if req.Refusal != nil && req.Refusal.Reason == delay.ReasonDelayOutOfRange {
+			return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time, "+
+				"raise sources[].max_delay, or have its producer write it again", c.p.source.Rules.MaxDelay)
+		}
+		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
+			return "with the new time, the record would be dead-lettered: " + c.p.source.MaskedDetail(&rec, ref)
+		}
+		carried := c.p.source.Carry || c.p.source.CarryAuto
+		if c.retention > 0 && !carried && req.Due-timestamp >= c.retention {
+			return fmt.Sprintf("Kafka may delete the record before it is due: choose an earlier time, raise retention.ms (%d) of %s, or set sources[].carry: true", c.retention, c.p.topic)
+		}
+		if req.Expires > 0 && req.Expires <= out.Timestamp {
+			return fmt.Sprintf("the record expired at %s (%s), and goes to the DLQ", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)
+		}
+		if req.Expires > 0 && req.Due >= req.Expires {
+			return fmt.Sprintf("the record expires at %s (%s): choose an earlier time", utc(safejson.Time(req.Expires)), delay.HeaderDelayExpiresAt)
+		}
+	}
+	return ""
+}
+
+// retention returns a topic's retention.ms, or 0 if it is unlimited or cannot be read. It ignores
+// read errors, which "scheduler check" reports.
+func (s *Service) retention(ctx context.Context, topic string) int64 {
+	configs, _ := s.admin.TopicConfigs(ctx, topic)
+	ms, _ := strconv.ParseInt(configs[topic]["retention.ms"].Value, 10, 64)
+	return max(ms, 0)
 }

@@ -14,26 +14,30 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/pending/pendingtest"
 )
 
 // fakeOwner is a scheduler that reads the fixture's partition after each of a change's writes, judges its copies and commits.
 type fakeOwner struct {
 	writer
+	pendingtest.Partition
 
-	f       *fixture
-	tracker *offset.Tracker
-	member  preflight.Subscription
-	dues    map[int64]int64 // the pending records, by offset
-	// beforeCopies is called just before a change appends copies. While inFlight is true, every copy is rejected.
-	beforeCopies     func()
-	inFlight, silent bool
+	f            *fixture
+	beforeCopies func() // called just before a change appends copies
+	silent       bool
 }
 
-func (f *fixture) own() *fakeOwner {
-	o := &fakeOwner{f: f, tracker: f.tracker(1), member: preflight.Subscription{Upgraded: true, Progress: true}, dues: map[int64]int64{}}
-	f.stableGroup = func(context.Context) (preflight.Group, error) {
-		return preflight.Group{Members: []preflight.Member{{ClientID: "a", Subscription: &o.member}}}, nil
-	}
+func oneMember(context.Context) (preflight.Group, error) {
+	return preflight.Group{Members: []preflight.Member{{ClientID: "a"}}}, nil
+}
+
+func noMember(context.Context) (preflight.Group, error) { return preflight.Group{}, nil }
+
+func (f *fixture) own() *fakeOwner { return f.ownWith(f.tracker(1)) }
+
+func (f *fixture) ownWith(tracker *offset.Tracker) *fakeOwner {
+	o := &fakeOwner{f: f, Partition: pendingtest.Partition{Source: f.sources.Of(f.topic), TopicID: f.id(), Tracker: tracker}}
+	f.stableGroup = oneMember
 	connect := f.newWriter
 	f.newWriter = func(ctx context.Context, topic string) (_ writer, err error) {
 		o.writer, err = connect(ctx, topic)
@@ -56,61 +60,20 @@ func (o *fakeOwner) write(ctx context.Context, partition int32, records []delay.
 }
 
 func (o *fakeOwner) read() {
-	f, t, lane := o.f, o.tracker, offset.LaneOf("orders")
+	f := o.f
 	snap, _, err := f.locate(f.t.Context(), []delay.Position{f.at(0)})
 	require.NoError(f.t, err)
 	p := snap.partitions[0]
-	t.ObserveLog(0, p.end)
-	take := func(rec *delay.Record) {
-		effect := p.effectOf(rec)
-		_, isPending := o.dues[effect.Of]
-		switch {
-		case delay.IsVerdictRequest(rec):
-			t.AnswerRequest(rec.Offset)
-		case effect.Copy && (!isPending || o.inFlight):
-			t.RejectCopyAhead(rec.Offset)
-			t.Advance(rec.Offset + 1)
-		case effect.IsCommand():
-			var outcomes []offset.Outcome
-			for _, at := range effect.Cancelled {
-				outcome := offset.NotPending
-				if _, found := o.dues[at]; found {
-					outcome = offset.Cancelled
-				}
-				outcomes = append(outcomes, outcome)
-				t.Cancel(at)
-				delete(o.dues, at)
-			}
-			if len(outcomes) > 0 {
-				t.AddReceipt(offset.NewReceipt(rec.Offset, outcomes))
-			}
-		default:
-			req, _ := p.source.Judge(delay.NewParser(f.topic, p.source.Rules), rec)
-			t.Read(rec.Offset, req.Due, lane, false)
-			if o.dues[rec.Offset] = req.Due; effect.Copy {
-				t.AcceptCopy(rec.Offset, effect.Of)
-				t.Cancel(effect.Of)
-				delete(o.dues, effect.Of)
-			}
-		}
-		t.Advance(rec.Offset + 1)
-	}
 	require.NoError(f.t, f.withLog(func(log Log) error {
-		_, err := p.read(f.t.Context(), log, t.Next(), p.end, func(records []delay.Record, _ int64) bool {
+		_, err := p.read(f.t.Context(), log, o.Tracker.Next(), p.end, func(records []delay.Record, _ int64) bool {
 			for i := range records {
-				take(&records[i])
+				o.Read(&records[i])
 			}
 			return true
 		})
 		return err
 	}))
-	f.commit(t)
-}
-
-func (o *fakeOwner) send(at int64) {
-	o.tracker.Due(at, o.dues[at], offset.LaneOf("orders"))
-	o.tracker.Complete(at, o.dues[at], offset.LaneOf("orders"))
-	delete(o.dues, at)
+	f.commit(o.Tracker)
 }
 
 func tomorrow() time.Time { return time.UnixMilli(time.Now().Add(day).UnixMilli()) }
@@ -131,7 +94,7 @@ func TestUnnamedAndOverdueRecordsCanBeRescheduled(t *testing.T) {
 	after := f.records(Filter{})
 	require.Len(t, after, 3)
 	for i, r := range after {
-		require.Equal(t, []any{before[i].DelayID, results[i].Written, true, false}, []any{r.DelayID, r.Position, r.Rescheduled, results[i].Replaced})
+		require.Equal(t, []any{before[i].DelayID, results[i].Written, true}, []any{r.DelayID, r.Position, r.Rescheduled})
 		require.True(t, due.Equal(r.Due))
 		require.Equal(t, r, f.show(before[i].Position.Offset).Record)
 	}
@@ -145,7 +108,7 @@ func TestRescheduleLosesRaceToSendOrCancelButNotToCarry(t *testing.T) {
 	}{
 		"carry":  {func(o *fakeOwner, r *kgo.Record) { o.f.carry(r) }, Rescheduled},
 		"cancel": {func(o *fakeOwner, _ *kgo.Record) { o.f.produce(o.f.controlOf(0)) }, NotFound},
-		"send":   {func(o *fakeOwner, _ *kgo.Record) { o.send(0) }, AlreadySent},
+		"send":   {func(o *fakeOwner, _ *kgo.Record) { o.Send(0) }, AlreadySent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newCarryFixture(t, nil)
@@ -199,20 +162,19 @@ func TestRescheduleIsUnconfirmedWithoutSchedulerReply(t *testing.T) {
 	require.EqualValues(t, 1, stats.Pending)
 
 	// The owner may be sending the original, so the new time proves nothing.
-	f.stableGroup = func(context.Context) (preflight.Group, error) { return preflight.Group{}, nil }
-	require.Equal(t, map[int64]Outcome{2: Refused}, f.outcomes(Change{Action: Release, All: true}))
+	f.stableGroup = noMember
 	require.Equal(t, map[int64]Outcome{2: NotConfirmed}, f.outcomes(Change{Action: Cancel, Filter: byName("a")}))
 }
 
-func TestRescheduleReplacesNamedRecordIfCopyCannotBeUsed(t *testing.T) {
+func TestRescheduleIsRefusedIfNoCopyIsAccepted(t *testing.T) {
 	for name, tc := range map[string]struct {
-		obstacle func(*fakeOwner)
-		age      time.Duration
-		says     string
+		obstacle     func(*fakeOwner)
+		age, timeout time.Duration
+		says         string
 	}{
-		"old member":   {func(o *fakeOwner) { o.member.Progress = false }, 0, "does not use the progress topic"},
-		"max_delay":    {func(*fakeOwner) {}, 30 * time.Hour, "max_delay (48h0m0s) after the record was first produced"},
-		"all rejected": {func(o *fakeOwner) { o.inFlight = true }, 0, "keeps rejecting"},
+		"no scheduler": {func(o *fakeOwner) { o.f.stableGroup = noMember }, 0, time.Nanosecond, "start one"},
+		"max_delay":    {func(*fakeOwner) {}, 30 * time.Hour, 0, "max_delay (48h0m0s) after the record was first produced: choose an earlier time"},
+		"all rejected": {func(o *fakeOwner) { o.InFlight = true }, 0, 0, "keeps rejecting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -223,17 +185,50 @@ func TestRescheduleReplacesNamedRecordIfCopyCannotBeUsed(t *testing.T) {
 			}
 			f.produce(records...)
 			tc.obstacle(f.own())
-			due := tomorrow()
+			before := f.records(Filter{})
 
-			results, _ := f.apply(f.plan(Change{Action: Reschedule, All: true, Due: due}))
+			results, sum := f.apply(f.plan(Change{Action: Reschedule, All: true, Due: tomorrow(), Timeout: tc.timeout}))
 
-			require.Equal(t, []any{Refused, Rescheduled, true}, []any{results[0].Outcome, results[1].Outcome, results[1].Replaced})
+			require.Equal(t, map[Outcome]int64{Refused: 2}, sum.Outcomes)
 			require.Contains(t, results[0].Detail, tc.says)
-			pending := f.pending()
-			require.True(t, due.Equal(pending["named"]))
-			require.False(t, due.Equal(pending["unnamed"]))
+			require.Equal(t, before, f.records(Filter{}))
 		})
 	}
+}
+
+func TestRescheduleWaitsForSchedulerThatRestarts(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), nil)
+	f.produce(f.delayed("a", "named", time.Hour), f.delayed("", "unnamed", time.Hour))
+	f.own()
+	f.stableGroup = noMember
+	plan := f.plan(Change{Action: Reschedule, All: true, Due: tomorrow()})
+	require.Contains(t, plan.Basis.Notes, "no scheduler is running: the change waits up to 30s for one, and is refused without it")
+	f.stableGroup = func(ctx context.Context) (preflight.Group, error) {
+		f.stableGroup = oneMember
+		return noMember(ctx)
+	}
+
+	_, sum := f.apply(plan)
+
+	require.Equal(t, map[Outcome]int64{Rescheduled: 2}, sum.Outcomes)
+}
+
+func TestOldestRecordCanBeRescheduledIfCommitIsFullOfRejectedCopies(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), nil)
+	f.config.Commit.MetadataLimit = 4
+	oldest := f.delayed("oldest", "oldest", time.Hour)
+	f.produce(oldest, f.delayed("other", "other", time.Hour))
+	o := f.own()
+	o.InFlight = true
+	f.carry(oldest)
+	o.read()
+	o.InFlight = false
+
+	results, _ := f.apply(f.plan(Change{Action: Release, Filter: byName("other")}))
+
+	require.Equal(t, Refused, results[0].Outcome)
+	require.Contains(t, results[0].Detail, "reschedule that one first")
+	require.Equal(t, map[int64]Outcome{0: Rescheduled}, f.outcomes(Change{Action: Release, Filter: byName("oldest")}))
 }
 
 func TestReschedulingDueRecordIsUnconfirmedIfOwnerChanges(t *testing.T) {
@@ -241,7 +236,7 @@ func TestReschedulingDueRecordIsUnconfirmedIfOwnerChanges(t *testing.T) {
 	f.produce(f.delayed("", "overdue", 0), f.delayed("", "far", time.Hour))
 	o := f.own()
 	plan := f.plan(Change{Action: Reschedule, All: true, Due: tomorrow()})
-	o.tracker = f.tracker(2)
+	o.Tracker = f.tracker(2)
 
 	results, _ := f.apply(plan)
 

@@ -91,7 +91,7 @@ func TestHeldRecordsBelowCommittedOffsetAreListed(t *testing.T) {
 
 	require.Len(t, f.pending(), 1)
 	require.Equal(t, StateHeld, f.show(0).State)
-	require.Equal(t, map[int64]Outcome{0: Refused}, f.outcomes(Change{Action: Release, All: true}))
+	require.Equal(t, map[int64]Outcome{0: Refused}, f.outcomes(Change{Action: Release, All: true, DryRun: true}))
 	require.Equal(t, map[int64]Outcome{0: NotConfirmed}, f.outcomes(Change{Action: Cancel, All: true}))
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/config"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending"
+	"delay-scheduler/service/pending/pendingtest"
 	"delay-scheduler/service/pendingapi/pendingservice"
 	"delay-scheduler/service/targets"
 )
@@ -86,13 +88,18 @@ func TestCancelAndRescheduleReturnOutcomesAndAreLogged(t *testing.T) {
 	require.Subset(t, f.logged("change request finished"), map[string]any{"remote": "192.0.2.7:4711", "operator": "anna", "complete": true})
 	require.Equal(t, map[pending.Outcome]int64{pending.NotFound: 1}, ok[changeReport](f, cancel).Outcomes)
 
+	refused := ok[changeReport](f, `POST /pending/release {"by": "anna", "all": true, "timeout": "1s"}`)
+	require.Equal(t, map[pending.Outcome]int64{pending.Refused: 2}, refused.Outcomes)
+	require.Contains(t, refused.Results[0].Detail, "start one")
+	require.Equal(t, 4, f.written())
+
+	pendingtest.Own(t, f.broker, config.Default(), "orders-delay")
 	due := time.Now().Add(2 * time.Hour).Truncate(time.Second).UTC()
 	moved := ok[changeReport](f, fmt.Sprintf(`POST /pending/reschedule {"by": "anna", "all": true, "due": %q}`, due.Add(1).Format(time.RFC3339Nano)))
-	require.False(t, moved.Complete)
-	require.Equal(t, pending.Refused, moved.Results[0].Outcome, "it has no name")
+	require.Equal(t, map[pending.Outcome]int64{pending.Rescheduled: 2}, moved.Outcomes)
 	require.Equal(t, due.Add(time.Millisecond), moved.Results[1].NewDue.UTC(), "never early")
 
-	released := ok[changeReport](f, fmt.Sprintf(`POST /pending/release {"by": "anna", "positions": [%q]}`, moved.Results[1].Written))
+	released := ok[changeReport](f, fmt.Sprintf(`POST /pending/release {"by": "anna", "positions": [%q]}`, moved.Results[0].Written))
 	require.True(t, released.Complete)
 	require.Len(t, ok[pending.Listing](f, "GET /pending?key=b&due_before=1m").Records, 1)
 	require.NotRegexp(t, token+`|4111"|tea`, fmt.Sprint(f.logs.AllUntimed()))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,8 +26,7 @@ const rescheduleHelp = `The command appends a copy with the new time, and the sc
 the record was sent first. The record keeps its delay-id and attempt count. Records of one source
 partition that get the same time are sent in the order shown.
 
-That needs a running group that uses the progress topic. Otherwise the command replaces named records,
-which gives them a new delay-id, and refuses unnamed ones and those due within clock.max_skew plus 5s.`
+That needs a running scheduler. The command waits up to --timeout for one, and otherwise changes nothing.`
 
 func newCancel() *cobra.Command {
 	return newChange(pending.Cancel, nil, &cobra.Command{
@@ -150,10 +148,10 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 		return err
 	}
 	printTimes(messages, &change, wall.Now())
-	asks := plan.Changeable() > 0 && !yes && !change.DryRun
+	asks := plan.Matched > 0 && !yes && !change.DryRun
 	if asks {
 		printUncancelled(messages, schedules.Wait())
-		if err := command.Confirm(s.c, question(&change, plan.Changeable())); err != nil {
+		if err := command.Confirm(s.c, question(&change, plan.Matched)); err != nil {
 			return err
 		}
 	}
@@ -195,11 +193,7 @@ func printPlan(w io.Writer, plan *pending.Plan) error {
 		}
 		fmt.Fprintln(w)
 	}
-	notes := slices.Clone(plan.Basis.Notes)
-	if plan.WhyReplace != "" && plan.Matched > 0 {
-		notes = append(notes, "Only named records that are not nearly due can be changed, and they get a new delay-id, because "+plan.WhyReplace)
-	}
-	return terminal.Lines(w, notes...)
+	return terminal.Lines(w, plan.Basis.Notes...)
 }
 
 // printTimes prints the filter's times and the new due time in absolute form, exactly as the command will use them.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -36,7 +35,7 @@ func newResults(w io.Writer, output string) *results {
 	case "json":
 		fmt.Fprint(r.w, "{\n  \"results\": [")
 	case "csv":
-		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written", "requested", "replaced"}, nil)
+		_ = terminal.CSV(r.w, []string{"position", "outcome", "detail", "due", "target", "new_due", "written", "requested"}, nil)
 	}
 	return r
 }
@@ -52,7 +51,7 @@ func (r *results) add(res pending.Result) {
 	case "csv":
 		_ = terminal.CSV(struct{ io.Writer }{r.w}, nil, [][]string{{ // The wrapper keeps csv from flushing r.w.
 			res.Position.String(), string(res.Outcome), res.Detail, terminal.CSVTime(res.Due), res.Target, terminal.CSVTime(res.NewDue), res.Written.String(),
-			res.Requested.String(), strconv.FormatBool(res.Replaced),
+			res.Requested.String(),
 		}})
 	default:
 		if rows := r.rows[res.Outcome]; len(rows) < rowsPerOutcome {
@@ -71,9 +70,6 @@ func describe(r *pending.Result) string {
 	text := "due " + terminal.When(r.NewDue, wall.Now())
 	if !r.Written.IsZero() {
 		text = fmt.Sprintf("now %s, %s", r.Written, text)
-	}
-	if r.Replaced {
-		text += ", with a new delay-id"
 	}
 	if r.Detail != "" {
 		text += "; " + r.Detail

@@ -31,6 +31,7 @@ import (
 	"delay-scheduler/service/deadletter/api"
 	"delay-scheduler/service/http/httpapi/apitest"
 	"delay-scheduler/service/pending"
+	"delay-scheduler/service/pending/pendingtest"
 	"delay-scheduler/service/pendingapi"
 	"delay-scheduler/service/pendingapi/pendingservice"
 	"delay-scheduler/service/schedules/manage"
@@ -344,6 +345,7 @@ func TestChangeByContentFailsIfARecordIsUnreadable(t *testing.T) {
 	}
 	_, code := f.run("pending", "cancel", "--field", "customer=c9", "--dry-run")
 	require.Equal(t, command.ExitOK, code, "a script goes on after a dry run")
+	pendingtest.Own(t, f.broker, f.config, "billing-delay")
 	_, code = f.run("pending", "reschedule", "--delay", "3h", "--field", "customer=c9", "--key", "json", "--yes")
 	require.Equal(t, command.ExitOK, code, "the other filters exclude the unreadable record")
 

@@ -26,9 +26,7 @@ type previewView struct {
 	Plan       *pending.Plan
 	Problem    *problem
 
-	// Changeable counts the matching records that the action can change.
-	Changeable int64
-	More       int64 // the number of matching records that the preview does not list
+	More int64 // the number of matching records that the preview does not list
 	// Selection and Extent are hidden fields of the confirmation form: the records to change, and the offset ranges that the preview
 	// read. Selection is URL-encoded, because a browser would alter line breaks in record keys.
 	Selection, Extent string
@@ -64,7 +62,6 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 
 func (v *previewView) describe(plan *pending.Plan) {
 	v.Plan = plan
-	v.Changeable = plan.Changeable()
 	v.More = plan.Matched - int64(len(plan.Sample))
 	confirmed := *v.selection
 	// If the preview lists every match, select the records by partition and offset, so that the result page can name any that are

@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/console/web/webtest"
 	"delay-scheduler/service/pending"
+	"delay-scheduler/service/pending/pendingtest"
 	"delay-scheduler/service/pendingapi/pendingservice"
 )
 
@@ -67,16 +68,16 @@ func TestFormsRescheduleAndReleaseRecords(t *testing.T) {
 		require.Contains(t, page.Text(), says)
 		require.NotContains(t, page.HTML, `name="extent"`)
 	}
+	require.Contains(t, f.Partial(both+"&due=5h").Text(), "no scheduler is running: the change waits up to 30s for one")
+	pendingtest.Own(t, f.broker, config.Default(), "orders-delay")
 	preview := f.Partial(both + "&due=5h")
-	require.Contains(t, preview.Text(), "Reschedule 1 pending record to")
-	require.Contains(t, preview.Text(), "1 record has no name")
-	require.Regexp(t, `1 of 2 records was rescheduled.*Refused 1 record.*Now orders-delay/0/2`, f.confirm(preview).Text())
-	require.Contains(t, f.Partial("pending?due_from=4h").Text(), "orders-delay/0/2")
+	require.Contains(t, preview.Text(), "Reschedule 2 pending records to")
+	require.Regexp(t, `2 records were rescheduled.*Now orders-delay/0/3`, f.confirm(preview).Text())
+	require.Contains(t, f.Partial("pending?due_from=4h").Text(), "orders-delay/0/3")
 
-	require.NotContains(t, f.Partial("pending-change?action=release&at=orders-delay/0/1").HTML, `name="extent"`)
-	release := f.Partial(href(t, f.Partial("pending-record?at=orders-delay/0/2"), "Release now"))
+	release := f.Partial(href(t, f.Partial("pending-record?at=orders-delay/0/3"), "Release now"))
 	require.Contains(t, f.confirm(release).Text(), "1 record was released")
-	require.Contains(t, f.Partial("pending?due_before=1m").Text(), "orders-delay/0/3")
+	require.Contains(t, f.Partial("pending?due_before=1m").Text(), "orders-delay/0/7")
 }
 
 func (f *fixture) confirm(preview webtest.Response) webtest.Response {
