@@ -45,7 +45,7 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 	case sc.parser.KeepsNulls(rec):
 		offsets.PinReadings(rec.Offset)
 	default:
-		offsets.MarkNull(rec.Offset, rec.Timestamp)
+		offsets.MarkNull(rec.Offset)
 		// Stored commits have this flag for a record with a null header, and their readers expect it. So set the flag, except in
 		// the read-ahead scan: there it would invalidate what the commit says about unread records.
 		if !ahead {

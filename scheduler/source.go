@@ -81,7 +81,6 @@ func (s Source) MarkReread(t *offset.Tracker, hold *offset.Hold, p *delay.Parser
 		f.Due = rec.Timestamp
 		f.FromRules = was.FromRules || refused.FromRules
 	}
-	f.Moved = ref == nil && refused == nil && (req.Due > was.Due || req.Target != was.Target)
 	switch {
 	case hold.Fate(rec.Offset, f.Due) != offset.Free:
 		f.Lane = offset.HeldLane

@@ -79,7 +79,7 @@ func Inspect(metadata string) (Info, error) {
 		Skippable: length(s.skips), Reached: s.Reached(), Characters: len(metadata), Bytes: encoding.DecodedLen(len(metadata) - len(prefix)),
 	}
 	if x := s.exact; x != nil {
-		info.Progress = &ProgressInfo{Position: x.end, Records: x.chain.records, Last: x.last.Address, RollbackHolds: x.rollbackHold != nil || s.heldForNulls}
+		info.Progress = &ProgressInfo{Position: x.end, Records: x.chain.records, Last: x.last.Address, RollbackHolds: x.rollbackHold != nil}
 		info.Progress.Converting = s.converting()
 		if x.lastDue != noKey {
 			info.Progress.Horizon = new(x.lastDue)

@@ -10,12 +10,12 @@ import (
 // needs more detail. It is an extra first segment, which covers one offset and lists it as pending. Its lane entries are only
 // containers (see lanesOf) for these fields:
 //
-//	readingsVersion 1, flags 1, pinned end uvarint, nulls from uvarint, nulls end uvarint, nulls time varint,
+//	readingsVersion 1, flags 1, pinned end uvarint, nulls from uvarint, nulls end uvarint, an unused varint,
 //	number of changes uvarint, and each: its distance from the one before uvarint,
 //	if flagged: the real hold; strict from uvarint
 //
 // The segment is also written whenever "strict from" is above 0, because copies and histories need that offset after the watermark
-// has passed it. If it is 0, the varint of the commit's own offset has a needless byte instead. Release 1.0.0 ignores both.
+// has passed it. If it is 0, the varint of the commit's own offset has a needless byte instead.
 //
 // A writer that knows no Readings may have copied that segment into its own commit. The nonce then lacks readingsTag, which shows
 // that the segment is outdated.
@@ -68,7 +68,7 @@ func (s *Set) withReadings() *Set {
 	for _, offset := range [...]int64{r.pinnedEnd, r.nullsFrom, r.nullsEnd} {
 		b = binary.AppendUvarint(b, uint64(offset))
 	}
-	b = binary.AppendUvarint(binary.AppendVarint(b, r.nullsTime), uint64(len(r.changes)))
+	b = binary.AppendUvarint(binary.AppendVarint(b, 0), uint64(len(r.changes)))
 	var last int64
 	for _, at := range r.changes {
 		b = binary.AppendUvarint(b, uint64(at-last))
@@ -102,7 +102,7 @@ func (s *Set) readReadings(seg *segment) bool {
 	into.pinnedEnd = r.offset()
 	into.nullsFrom = r.offset()
 	into.nullsEnd = r.offset()
-	into.nullsTime = r.varint()
+	r.varint() // unused
 	into.changes = nil
 	var at int64
 	for range r.count(maxScopeChanges + 1) {
@@ -114,7 +114,6 @@ func (s *Set) readReadings(seg *segment) bool {
 	}
 	if flags&readingsHolds != 0 {
 		s.Hold = nil
-		s.heldForNulls = true
 		if flags&readingsRealHold != 0 {
 			s.Hold = r.hold(s.Offset)
 		}

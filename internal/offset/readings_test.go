@@ -88,7 +88,7 @@ func nullTimers(n int64) *Tracker {
 	tr := New(Options{})
 	tr.ScopeNames(false, -1)
 	for at := range n {
-		tr.MarkNull(at, 500)
+		tr.MarkNull(at)
 		switch tr.Read(at, []int64{9000, 9000, 100}[at%3], 7, false); at % 3 {
 		case 1:
 			tr.Cancel(at)
@@ -106,7 +106,6 @@ func requireNullTimers(t *testing.T, metadata string, n int64) *Set {
 	s, err := Decode(metadata, TopicID{}, 0)
 	require.NoError(t, err)
 	require.Equal(t, n, s.readings.nullsEnd)
-	require.EqualValues(t, 500, s.readings.nullsTime)
 	tr := New(Options{})
 	tr.Restore(load(t, Encoded{Metadata: metadata}, new(memoryLog)))
 	for at := range n {

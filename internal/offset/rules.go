@@ -3,14 +3,10 @@ package offset
 // The writer of a stored ds1 commit may have read some headers differently, even with the same settings: this "former reading"
 // (delay.Parser.Released) refuses an RFC 3339 time, for example. A record with such headers is a "reread record". A commit's
 // due-time cutoff is valid only for the due times that its writer computed. So a segment that covers a reread record is marked,
-// which tells its reader that the former reading was not used:
-//
-//   - The mark is an entry for refusedLane that counts no record as done.
-//   - If the former reading gives a record an earlier due time or another lane, laterMark also changes the fingerprint.
+// which tells its reader that the former reading was not used. The mark is an entry for refusedLane that counts no record as done.
 
 const (
-	// laterMark is XORed into a commit's hash of the settings if the former reading gives some record an earlier due time or
-	// another lane. The mark changes only the lower 32 bits, which hash the settings for due times.
+	// laterMark is only read. Stored commits may have it XORed into their hash of the settings for due times.
 	laterMark = 0x6c617465
 	// extendedMark is XORed into the hash of the settings after Tracker.MarkExtended. It changes the upper 32 bits, which hash
 	// the settings for refusing records. A reader of the commit then knows that its writer may have refused different records.
@@ -24,22 +20,17 @@ type Former struct {
 	Due       int64
 	Lane      uint64
 	FromRules bool
-	// Moved is true if both readings accept the record, but the current one makes it due later or puts it in another lane.
-	Moved bool
 }
 
 // rules holds the fingerprint: a hash of the settings that decide a record's due time and lane, and whether it is refused. It
-// also tracks the reread records, because they change the fingerprint in commits.
+// also tracks the reread records.
 type rules struct {
 	fingerprint uint64
 	extended    bool // a refused record has a header that the former reading ignores; see MarkExtended
 
-	// end is the offset after the last reread record. movedEnd is the same, but only for records to
-	// which the former reading gives an earlier due time or another lane.
-	end, movedEnd int64
-	former        Former // the former reading of the record at end-1
-	skippedEnd    int64  // the field end as restored from a commit, for records that this tracker may skip instead of reading
-	restoredMoved bool   // the restored commit covers records, at unknown offsets, that the former reading sends earlier or in another lane
+	end        int64  // the offset after the last reread record
+	former     Former // the former reading of the record at end-1
+	skippedEnd int64  // the field end as restored from a commit, for records that this tracker may skip instead of reading
 }
 
 // MarkExtended tells the tracker that the next record is refused and has a header that the former reading ignores. Call it before
@@ -69,9 +60,6 @@ func (r *rules) addReread(offset int64, f Former) {
 	}
 	r.end = offset + 1
 	r.former = f
-	if f.Moved {
-		r.movedEnd = max(r.movedEnd, offset+1)
-	}
 }
 
 // formerOf returns the former reading of the record at an offset, or nil if MarkReread was not just called for it.
@@ -80,12 +68,6 @@ func (r *rules) formerOf(offset int64) *Former {
 		return nil
 	}
 	return &r.former
-}
-
-// restore notes whether the restored commit has laterMark. If so, new commits must have it too until all restored offsets have
-// been read again.
-func (r *rules) restore(s *Set) {
-	r.restoredMoved = r.restoredMoved || uint32(s.Fingerprint) == uint32(r.fingerprint)^laterMark
 }
 
 // rereadEnd returns the offset after the last reread record, whether this tracker read or skipped it.
@@ -98,25 +80,6 @@ func (r *rules) markRereads(lanes []laneHorizon, from int64) []laneHorizon {
 		return lanes
 	}
 	return append([]laneHorizon{rereadMark}, lanes...)
-}
-
-// marks returns 1 if a commit needs the dummy lane entry that flags reread records, and otherwise
-// 0. Only records at or above the given offset count.
-func (r *rules) marks(from int64) int {
-	if r.rereadEnd() <= from {
-		return 0
-	}
-	return 1
-}
-
-// written returns the hash of the settings to put in a commit whose watermark is low. It alters the hash if the commit may cover
-// a record to which the former reading gives an earlier due time or another lane.
-func (r *rules) written(low int64, restoring bool) uint64 {
-	movedAhead := r.restoredMoved && restoring
-	if r.movedEnd > low || movedAhead {
-		return r.fingerprint ^ laterMark
-	}
-	return r.fingerprint
 }
 
 // marked reports whether s is flagged as covering a reread record. The flag is a dummy lane entry.

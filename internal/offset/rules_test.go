@@ -32,7 +32,7 @@ func TestUpgradeKeepsCompletedSetIfDueTimesNowParseDifferently(t *testing.T) {
 func TestCommitIsMarkedWhileRereadRecordIsPending(t *testing.T) {
 	const rules, lanes, last = 0x1234_0000_5678, 2 * maxLanes, 513
 	tr := New(Options{Fingerprint: rules})
-	tr.MarkReread(0, Former{Due: 1, Lane: 2, Moved: true})
+	tr.MarkReread(0, Former{Due: 1, Lane: 2})
 	tr.Read(0, 9000, 2, true)
 	for o := int64(1); o <= last; o++ {
 		tr.Read(o, o, uint64(2+o%lanes), false)
@@ -40,16 +40,16 @@ func TestCommitIsMarkedWhileRereadRecordIsPending(t *testing.T) {
 	}
 	tr.Complete(last, last)
 
+	require.EqualValues(t, rules^laterMark, decoded(t, stored(t, "reread")).Fingerprint)
 	for _, e := range []Encoded{commitAlone(t, tr, 4096), stored(t, "reread")} {
 		set := decoded(t, e)
 		require.Equal(t, 1, Version(e.Metadata))
 		require.True(t, set.segments[0].marked())
-		require.NotEqual(t, uint32(rules&0xffffffff), uint32(set.Fingerprint))
 		require.True(t, set.SameDues(rules))
 
 		restored := New(Options{Fingerprint: rules})
 		restored.Restore(set)
-		require.Equal(t, set.Fingerprint, decoded(t, commitAlone(t, restored, 4096)).Fingerprint, "a restore in progress keeps the mark")
+		require.True(t, decoded(t, commitAlone(t, restored, 4096)).segments[0].marked(), "a restore in progress keeps the mark")
 		require.True(t, restored.Read(last, last, uint64(2+last%lanes), true))
 	}
 
