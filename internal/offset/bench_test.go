@@ -49,7 +49,7 @@ func BenchmarkScattered(b *testing.B) {
 			for o := range int64(window) {
 				t.Read(base+o, 1<<60, 1, false)
 			}
-			t.order.lastDue = noKey
+			t.lastDue = noKey
 			b.StartTimer()
 		}
 		o := base + order[i]

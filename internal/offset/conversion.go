@@ -81,23 +81,21 @@ func (s *Set) from(offset int64) *Set {
 func (t *Tracker) Predicts() bool { return t.conversion.old != nil }
 
 // Converting reports whether a predicted commit describes records that the tracker has not judged yet.
-func (t *Tracker) Converting() bool { return t.converting() }
-
-func (s *state) converting() bool {
-	return s.conversion.old != nil && s.convertedTo() < s.conversion.old.described()
+func (t *Tracker) Converting() bool {
+	return t.conversion.old != nil && t.convertedTo() < t.conversion.old.described()
 }
 
-func (s *state) convertedTo() int64 {
-	to := s.next
-	if unsure := &s.conversion.unsure; unsure.len() > 0 {
+func (t *Tracker) convertedTo() int64 {
+	to := t.next
+	if unsure := &t.conversion.unsure; unsure.len() > 0 {
 		to = unsure.min()
 	}
-	return max(to, s.low, s.conversion.old.Offset)
+	return max(to, t.low, t.conversion.old.Offset)
 }
 
 // ConvertsUnderOtherRules is like Converting, if the settings have changed since that commit.
 func (t *Tracker) ConvertsUnderOtherRules() bool {
-	return t.converting() && slices.ContainsFunc(t.restored.unread, func(s segment) bool { return s.stale || s.lenient })
+	return t.Converting() && slices.ContainsFunc(t.restored.unread, func(s segment) bool { return s.stale || s.lenient })
 }
 
 // IsUnsure reports whether a record that counts as pending may have been delivered under other rules, and so must not be copied. It
@@ -135,11 +133,11 @@ func (c *conversion) bytes() int64 {
 }
 
 // unconverted returns the part of the predicted commit that an exact set still needs, or nil.
-func (s *state) unconverted() *unconverted {
-	if !s.converting() {
+func (t *Tracker) unconverted() *unconverted {
+	if !t.Converting() {
 		return nil
 	}
-	old := s.conversion.old.from(s.convertedTo())
+	old := t.conversion.old.from(t.convertedTo())
 	return &unconverted{span: span{old.Offset, old.described()}, old: old}
 }
 
@@ -156,11 +154,11 @@ func (u *unconverted) edited(edit func(*Set) *Set) *unconverted {
 }
 
 // encodePredicted returns the shorter of the two commits that need no progress topic. batch is as for Journal.Encode.
-func (enc *encoder) encodePredicted(limit int, batch []span) (e Encoded, fits bool) {
-	if enc.conversion.old == nil {
+func (t *Tracker) encodePredicted(limit int, batch []span) (e Encoded, fits bool) {
+	if t.conversion.old == nil {
 		return Encoded{}, false
 	}
-	for _, s := range [...]*Set{enc.oldAndCompleted(limit, batch), enc.fallbackAndRest(limit, batch)} {
+	for _, s := range [...]*Set{t.oldAndCompleted(limit, batch), t.fallbackAndRest(limit, batch)} {
 		if s == nil {
 			continue
 		}
@@ -179,27 +177,27 @@ func (enc *encoder) encodePredicted(limit int, batch []span) (e Encoded, fits bo
 
 // oldAndCompleted is valid under the predicted commit's rules and under the current ones. It returns nil if the list is unknown or
 // too long.
-func (enc *encoder) oldAndCompleted(limit int, batch []span) *Set {
-	c := &enc.conversion
+func (t *Tracker) oldAndCompleted(limit int, batch []span) *Set {
+	c := &t.conversion
 	if c.since == nil {
 		return nil
 	}
-	c.since.removeSpan(span{0, enc.low})
-	runs, all := take(c.since.runs(enc.low, maxOffset), 3*limit)
+	c.since.removeSpan(span{0, t.low})
+	runs, all := take(c.since.runs(t.low, maxOffset), 3*limit)
 	if !all {
 		return nil
 	}
 	done := union(runs, batch)
-	s := enc.header()
+	s := t.header()
 	s.Fingerprint = c.old.Fingerprint
-	for _, seg := range c.old.from(enc.low).segments {
+	for _, seg := range c.old.from(t.low).segments {
 		if seg.horizon == noKey && !seg.whole && len(seg.lanes) == 0 { // Join the lists, or each restart would add one.
 			done = union(done, seg.done)
 		} else {
 			s.segments = append(s.segments, seg)
 		}
 	}
-	done = clip(done, enc.low, maxOffset)
+	done = clip(done, t.low, maxOffset)
 	if len(done) > 0 {
 		s.segments = append(s.segments, doneSegment(done))
 	}
@@ -207,16 +205,16 @@ func (enc *encoder) oldAndCompleted(limit int, batch []span) *Set {
 }
 
 // fallbackAndRest returns nil if the rules have changed, or a horizon cannot describe what was read.
-func (enc *encoder) fallbackAndRest(limit int, batch []span) *Set {
-	rest := enc.conversion.old.from(enc.convertedTo())
-	if !rest.sameRules(enc.rules.fingerprint) {
+func (t *Tracker) fallbackAndRest(limit int, batch []span) *Set {
+	rest := t.conversion.old.from(t.convertedTo())
+	if !rest.sameRules(t.rules.fingerprint) {
 		return nil
 	}
-	read, ok := enc.rollbackSegments(batch, 2*limit)
+	read, ok := t.rollbackSegments(batch, 2*limit)
 	if !ok {
 		return nil
 	}
-	s := enc.header()
+	s := t.header()
 	s.segments = slices.Concat(read, rest.segments)
 	s.skips = union(s.skips, rest.skips)
 	s.skipsDone = later(s.skipsDone, rest.skipsDone)
@@ -231,10 +229,10 @@ type storedOld struct {
 	writtenAt int64
 }
 
-func (j *Journal) lacksOld() bool { return j.old.wanted && !j.old.written && j.enc.converting() }
+func (j *Journal) lacksOld() bool { return j.old.wanted && !j.old.written && j.tracker.Converting() }
 
 func (j *Journal) writeOld(now int64) *Write {
-	j.writing = j.enc.unconverted().write(now)
+	j.writing = j.tracker.unconverted().write(now)
 	return j.writing
 }
 

@@ -58,19 +58,19 @@ func (t *Tracker) CancelDeleted(offset int64) bool {
 
 // addUnread notes that Kafka deleted records before this tracker read them, so that they may have been pending. start is the
 // log's new start offset. Offsets that a restored commit lists as done are left out.
-func (d *deleted) addUnread(s *state, start int64) {
+func (d *deleted) addUnread(t *Tracker, start int64) {
 	var unread []span
-	for run := range s.knownPending().runs(s.next, min(start, s.position())) {
+	for run := range t.knownPending().runs(t.next, min(start, t.position())) {
 		// If there are too many deleted ranges to remember, keep the oldest: the copies of their records come first in the log.
 		unread = append(unread, run)
 		if len(unread) == maxDeleted-1 {
 			break
 		}
 	}
-	unread = subtract(union(unread, clip([]span{{s.position(), start}}, 0, start)), s.skips.restored)
-	for i := range s.restored.unread {
-		seg := &s.restored.unread[i]
-		covered := clip([]span{{seg.from, seg.to}}, s.next, start)
+	unread = subtract(union(unread, clip([]span{{t.position(), start}}, 0, start)), t.skips.restored)
+	for i := range t.restored.unread {
+		seg := &t.restored.unread[i]
+		covered := clip([]span{{seg.from, seg.to}}, t.next, start)
 		switch latest := seg.greatest(); {
 		case seg.whole:
 			unread = subtract(unread, covered)

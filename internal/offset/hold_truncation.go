@@ -23,13 +23,13 @@ func (e *endedHeld) observeLog(start, end int64) {
 func (h *holds) mayBeCopy(offset int64) bool { return offset < max(h.copyEnd, h.foreignEnd) }
 
 // endedHeldSoFar returns a copy for a snapshot. It is nil until the partition is rebuilt.
-func (s *state) endedHeldSoFar() *endedHeld {
-	ended := &s.holds.ended
-	if s.restoring() || ended.from == 0 {
+func (t *Tracker) endedHeldSoFar() *endedHeld {
+	ended := &t.holds.ended
+	if t.Restoring() || ended.from == 0 {
 		return nil
 	}
 	from := ended.from
-	if h := s.hold(); h != nil {
+	if h := t.Hold(); h != nil {
 		from = max(from, h.Below)
 	}
 	return &endedHeld{offsets: ended.offsets.clone(), from: from}

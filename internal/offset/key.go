@@ -43,10 +43,6 @@ func (k Key) less(o Key) bool {
 	return k.Due < o.Due || k.Due == o.Due && k.Offset < o.Offset
 }
 
-func (k Key) before() Key {
-	return Key{Due: k.Due, Offset: k.Offset - 1}
-}
-
 func later(a, b Key) Key {
 	if a.less(b) {
 		return b

@@ -18,7 +18,7 @@ func TestCompletedSetNeedsUnderTwoBitsPerOffset(t *testing.T) {
 	}
 	require.Less(t, heap()-before, uint64(2*n/8))
 	// Only every thousandth offset stays pending, so the tracker replaces its bitsets with short lists.
-	tr.order.lastDue = Key{1_000_000, n}
+	tr.lastDue = Key{1_000_000, n}
 	for o := range int64(n) {
 		if o%1000 != 0 {
 			tr.pending.remove(o)

@@ -1,33 +1,22 @@
 package offset
 
-import (
-	"encoding/binary"
-	"hash/fnv"
-	"slices"
-)
+import "slices"
 
 // maxParts is how many failing target partitions can have their own due-time cutoff in one offset range of a commit.
 const maxParts = 48
-
-// NoKey is the key hash to give for a record without a key.
-const NoKey int32 = -1
 
 // Part identifies a partition of a target topic: Index is its number, and Of is the topic's partition count. With the
 // partitioner whose id is 0, a record goes to this partition if hash(key) % Of == Index.
 type Part struct{ Index, Of int32 }
 
-func (p Part) takes(key int32) bool { return key >= 0 && key%p.Of == p.Index }
-
 // Placement tells which partitions of the target topic a record may go to. It can answer for any partitioner, because a restored
 // commit may have been written while another partitioner was configured.
 type Placement struct {
-	// Partitioner identifies the partitioner that places the record now. It is below 1<<31.
-	Partitioner uint32
 	// MayTake reports whether the given partitioner would send the record to partition p. It must return true if that is unknown.
 	MayTake func(partitioner uint32, p Part) bool
 }
 
-// partOf identifies a failing target partition that has its own lane: by its topic's lane, its number and its partitioner.
+// partOf identifies a failing target partition that has its own cutoff: by its topic's lane, its number and its partitioner.
 type partOf struct {
 	lane        uint64
 	part        Part
@@ -36,16 +25,6 @@ type partOf struct {
 
 func (p *partOf) mayTake(lane uint64, at Placement) bool {
 	return p.lane == lane && at.MayTake(p.partitioner, p.part)
-}
-
-// id returns the id of the partition's own lane, which is the same in every process.
-func (p partOf) id() uint64 {
-	h := fnv.New64a()
-	b := binary.LittleEndian.AppendUint64(nil, p.lane)
-	b = binary.LittleEndian.AppendUint32(b, uint32(p.part.Index))
-	b = binary.LittleEndian.AppendUint32(b, p.partitioner)
-	_, _ = h.Write(binary.LittleEndian.AppendUint32(b, uint32(p.part.Of)))
-	return h.Sum64()
 }
 
 // needsDS2 reports whether a commit needs metadata format ds2 to name this partition. Format ds1 supports only partitioner 0.

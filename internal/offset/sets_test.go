@@ -70,8 +70,7 @@ func TestOffsetRangesAreSortedAndMerged(t *testing.T) {
 					offsets = append(offsets, o)
 				}
 			}
-			var s sorter
-			spans := s.spans(slices.Clone(offsets))
+			spans := spansOf(slices.Clone(offsets))
 			slices.Sort(offsets)
 			var got []int64
 			for i, sp := range spans {

@@ -1,36 +1,13 @@
 package offset
 
-import (
-	"math/bits"
-	"slices"
-)
+import "slices"
 
-// sorter turns unsorted offsets into spans. It reuses its buffers, unless they have grown unusually large.
-type sorter struct {
-	offsets, other []int64
-}
-
-const usualOffsets = 1 << 16
-
-// release keeps a buffer of offsets for the next sort, unless the buffer is unusually large.
-func (s *sorter) release(offsets []int64) {
-	if cap(s.offsets) < cap(offsets) {
-		s.offsets = offsets[:0]
-	}
-	if cap(s.offsets) > usualOffsets {
-		s.offsets = nil
-	}
-	if cap(s.other) > usualOffsets {
-		s.other = nil
-	}
-}
-
-// spans sorts distinct offsets and joins adjacent ones into spans.
-func (s *sorter) spans(offsets []int64) []span {
+// spansOf sorts distinct offsets and joins adjacent ones into spans.
+func spansOf(offsets []int64) []span {
 	if len(offsets) == 0 {
 		return nil
 	}
-	offsets = s.sort(offsets)
+	slices.Sort(offsets)
 	n := 1
 	for i := 1; i < len(offsets); i++ {
 		if offsets[i] != offsets[i-1]+1 {
@@ -46,45 +23,6 @@ func (s *sorter) spans(offsets []int64) []span {
 		out = append(out, span{o, o + 1})
 	}
 	return out
-}
-
-const radixBits = 11
-
-// sort returns the offsets in ascending order, in the same slice or in the buffer s.other. It is a radix sort, ten times as fast
-// as a comparison sort for the hundreds of thousands of overdue offsets that several failing targets can cause.
-func (s *sorter) sort(offsets []int64) []int64 {
-	if slices.IsSorted(offsets) { // as in a burst
-		return offsets
-	}
-	if len(offsets) < 512 {
-		slices.Sort(offsets)
-		return offsets
-	}
-	least := slices.Min(offsets)
-	most := slices.Max(offsets)
-	if cap(s.other) < len(offsets) {
-		s.other = make([]int64, cap(offsets))
-	}
-	from := offsets
-	to := s.other[:len(offsets)]
-	for shift := 0; shift < bits.Len64(uint64(most-least)); shift += radixBits {
-		var at [1 << radixBits]int
-		for _, o := range from {
-			at[uint64(o-least)>>shift&(1<<radixBits-1)]++
-		}
-		sum := 0
-		for i, n := range at {
-			at[i] = sum
-			sum += n
-		}
-		for _, o := range from {
-			d := uint64(o-least) >> shift & (1<<radixBits - 1)
-			to[at[d]] = o
-			at[d]++
-		}
-		from, to = to, from
-	}
-	return from
 }
 
 // union merges two ascending lists of ranges into a new list, joining ranges that overlap or are adjacent.

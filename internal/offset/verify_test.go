@@ -19,9 +19,6 @@ func (t *Tracker) verify() error {
 	if t.low != low {
 		return fmt.Errorf("low is %d, should be %d", t.low, low)
 	}
-	if t.order.lastDue.less(t.order.done) {
-		return fmt.Errorf("done %v is after lastDue %v", t.order.done, t.order.lastDue)
-	}
 	if err := t.exact.open.verify(); err != nil {
 		return fmt.Errorf("open: %w", err)
 	}

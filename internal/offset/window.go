@@ -45,8 +45,6 @@ func (w *window) raiseLow(offset int64) {
 	}
 }
 
-func (w *window) completed() int64 { return w.next - w.low - int64(w.pending.len()) }
-
 // Low returns the watermark. Every record below it is done.
 func (t *Tracker) Low() int64 { return t.low }
 
@@ -55,7 +53,7 @@ func (t *Tracker) Next() int64 { return t.next }
 
 // Above counts the completed records above the watermark. Offsets that have no record count too, because
 // the tracker cannot tell them from completed ones.
-func (t *Tracker) Above() int64 { return t.completed() }
+func (t *Tracker) Above() int64 { return t.next - t.low - int64(t.pending.len()) }
 
 // IsPending reports whether a record was read and is neither complete nor cancelled.
 func (t *Tracker) IsPending(offset int64) bool { return t.pending.has(offset) }

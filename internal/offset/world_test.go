@@ -176,7 +176,7 @@ func (w *world) mistakes() {
 	if !w.t.started {
 		return
 	}
-	w.t.Restore(&Set{TopicID: w.t.encoder.id, segments: []segment{{from: 0, to: 1 << 50, whole: true}}})
+	w.t.Restore(&Set{TopicID: w.t.id, segments: []segment{{from: 0, to: 1 << 50, whole: true}}})
 }
 
 func (w *world) holds(offset int64) bool {
@@ -188,7 +188,7 @@ func (w *world) holds(offset int64) bool {
 // and lists the records for which they are wrong.
 func (w *world) describeByDueTime() *Set {
 	s := &Set{TopicID: w.id(), Offset: w.t.Low(), Fingerprint: w.rules}
-	seg := segment{from: w.t.Low(), to: w.t.Next(), horizon: w.t.order.lastDue}
+	seg := segment{from: w.t.Low(), to: w.t.Next(), horizon: w.t.lastDue}
 	lagging := func() Key { return earlier(seg.horizon, Key{Due: w.now - w.r.Int64N(2000)}) }
 	for _, id := range slices.Sorted(slices.Values(laneNames[:w.r.IntN(4)])) {
 		seg.lanes = append(seg.lanes, laneHorizon{id, lagging()})
