@@ -113,9 +113,8 @@ func (r *reader) link() (l link) {
 // record's link to the previous one.
 func appendRecords(dst []record, kind recordKind, spans []span, to, now int64) []record {
 	const headerRoom = 512
-	plan := newListPlan(spans, 0)
-	if plan.size(maxOffset) <= SplitProgressAt-headerRoom {
-		return append(dst, record{kind: kind, time: now, to: to, list: plan.append(nil, maxOffset)})
+	if list := appendList(nil, spans, 0); len(list) <= SplitProgressAt-headerRoom {
+		return append(dst, record{kind: kind, time: now, to: to, list: list})
 	}
 	half := len(spans) / 2
 	dst = appendRecords(dst, kind, spans[:half], spans[half].from, now)

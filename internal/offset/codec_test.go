@@ -161,9 +161,9 @@ func TestPendingOffsetListIsShortenedIfTooLongForCommit(t *testing.T) {
 	for i := range int64(1000) {
 		list = append(list, span{2 * i, 2*i + 1})
 	}
-	p := newSetPlan(&Set{segments: []segment{{to: 5000, pending: list}}}, 60)
-	require.Equal(t, int64(2*4*60), p.cut)
-	require.Len(t, p.segments[0].pending.spans, 4*60)
+	metadata, cut := (&Set{segments: []segment{{to: 5000, pending: list}}}).encodeLowest(200)
+	require.InDelta(t, 199, len(metadata), 1)
+	require.Equal(t, []segment{{to: cut, pending: clip(list, 0, cut)}}, decoded(t, Encoded{Metadata: metadata}).segments)
 }
 
 func TestGoldenCommitMetadataStillDecodes(t *testing.T) {

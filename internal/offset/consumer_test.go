@@ -59,7 +59,7 @@ func TestConsumerCommitListsFinishedOffsetsUntilItIsFull(t *testing.T) {
 			}
 			if omitted {
 				full++
-				require.True(t, len(e.Metadata) > limit-130 || len(set.segments) == maxSegments, "seed %d: %d of %d characters", seed, len(e.Metadata), limit)
+				require.True(t, len(e.Metadata) > limit-50 || len(set.segments) == maxSegments, "seed %d: %d of %d characters", seed, len(e.Metadata), limit)
 			} else {
 				whole++
 			}

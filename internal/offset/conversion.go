@@ -165,8 +165,7 @@ func (t *Tracker) encodePredicted(limit int, batch []span) (e Encoded, fits bool
 		if !s.judgedAll {
 			s.dropVerdicts()
 		}
-		metadata, cut := s.encode(limit)
-		whole := metadata != "" && cut >= s.described()
+		metadata, whole := s.encode(limit)
 		if whole && (!fits || len(metadata) < len(e.Metadata)) {
 			e = Encoded{Offset: s.Offset, Metadata: metadata}
 			fits = true

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
-	"math"
 	"slices"
 )
 
@@ -47,7 +46,6 @@ const (
 	sumBytes    = 4
 	minBytes    = headerBytes + 1 + 1 + sumBytes
 	holdCount   = 16 // added to the encoded number of segments to signal that a Hold follows; must exceed maxSegments
-	holdBytes   = 4*binary.MaxVarintLen64 + 1
 )
 
 const (
@@ -66,122 +64,55 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// segmentPlan is one offset range of a commit, with the shortest encodings of its lists of pending and done offsets.
-type segmentPlan struct {
-	segment
-	pending listPlan
-	done    listPlan
+// encode returns the set as commit metadata, unless that would have more than limit characters.
+func (s *Set) encode(limit int) (metadata string, fits bool) {
+	return s.withReadings().encodePlain(limit)
 }
 
-// setPlan is a Set that is prepared for encoding. To meet a size limit, it can leave out the highest offsets.
-type setPlan struct {
-	set      *Set
-	segments []segmentPlan // sorted by their first offset
-	controls []byte        // the encoded data about cancel requests and copies; nil in metadata format ds1
-	most     int           // the size limit in bytes
-	cut      int64         // offsets from here on are not written
-}
-
-// newSetPlan prepares a set for encoding. most is the size limit in bytes.
-func newSetPlan(s *Set, most int) setPlan {
-	p := setPlan{set: s, most: most, cut: math.MaxInt64}
-	if s.needsDS2() {
-		p.controls = s.appendControls(nil, most/receiptsDivisor)
-	}
-	if s.judgedAll {
-		p.controls = s.appendVerdicts(p.controls, most/verdictsDivisor)
-	}
-	segments := s.segments
+// encodePlain is like encode, but does not add the segment with the Readings.
+func (s *Set) encodePlain(limit int) (metadata string, fits bool) {
+	most := encoding.DecodedLen(min(max(limit, len(prefix)), maxMetadata) - len(prefix))
+	segments := slices.Clone(s.segments)
 	if len(s.skips) > 0 {
-		segments = append(slices.Clip(segments), s.skipSegment())
+		segments = append(segments, s.skipSegment())
 	}
 	slices.SortStableFunc(segments, compareSegments)
-	if len(segments) > maxSegments {
-		p.cut = segments[maxSegments].from
-		segments = segments[:maxSegments]
+	tooLong := func(seg segment) bool { return len(seg.pending)+len(seg.done) > 4*most } // A range takes at least two bits.
+	if len(segments) > maxSegments || slices.ContainsFunc(segments, tooLong) {
+		return "", false
 	}
-	for _, seg := range segments {
-		p.segments = append(p.segments, segmentPlan{
-			segment: seg,
-			pending: newListPlan(p.capList(seg.pending), seg.from),
-			done:    newListPlan(p.capList(seg.done), seg.from),
-		})
+
+	b := s.appendHeader(nil, len(segments))
+	version := prefix
+	if s.needsDS2() {
+		version = prefix2
+		b = s.appendControls(b, most/receiptsDivisor)
 	}
-	return p
+	if s.judgedAll {
+		version = prefix3
+		b = s.appendVerdicts(b, most/verdictsDivisor)
+	}
+	var due int64
+	for i := range segments {
+		b = segments[i].append(b, s.Offset, due)
+		due = segments[i].nextDue(due)
+	}
+	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	if len(b) > most {
+		return "", false
+	}
+	return version + encoding.EncodeToString(b), true
 }
 
-// capList truncates a list that has more offset ranges than could fit in the commit, where a range takes at least two bits.
-// It also lowers p.cut, so that the commit leaves out all offsets from the first dropped range on.
-func (p *setPlan) capList(spans []span) []span {
-	if most := 4 * p.most; len(spans) > most {
-		p.cut = min(p.cut, spans[most].from)
-		spans = spans[:most]
-	}
-	return spans
-}
-
-// fit lowers p.cut, the first offset that the commit leaves out, just far enough that the encoded set is sure to fit.
-func (p *setPlan) fit() {
-	lo := p.set.Offset
-	hi := lo
-	for i := range p.segments {
-		hi = max(hi, min(p.segments[i].to, p.cut))
-	}
-	for lo < hi {
-		mid := lo + (hi-lo+1)/2
-		if p.size(mid) <= int64(p.most) {
-			lo = mid
-		} else {
-			hi = mid - 1
-		}
-	}
-	p.cut = lo
-}
-
-// size returns an upper bound on the commit's size in bytes if it describes only the offsets below cut. The result
-// never shrinks as cut grows.
-func (p *setPlan) size(cut int64) int64 {
-	n := headerBytes + int64(len(p.set.appendOffset(nil))) + 1 + int64(len(p.controls)) + sumBytes
-	if p.set.Hold != nil {
-		n += holdBytes
-	}
-	for i := range p.segments {
-		s := &p.segments[i]
-		if s.from >= cut {
-			break
-		}
-		n += 1 + varintLen(uint64(s.from-p.set.Offset)) + varintLen(uint64(s.to-s.from))
-		n += 2*binary.MaxVarintLen64 + 1 + int64(len(s.lanes))*(8+2*binary.MaxVarintLen64)
-		n += 1 + int64(len(s.parts))*(8+3*binary.MaxVarintLen32+2*binary.MaxVarintLen64)
-		n += s.pending.size(cut) + s.done.size(cut)
-	}
-	return n
-}
-
-// append appends the set's encoding to dst. It leaves out the offsets at or above p.cut.
-func (p *setPlan) append(dst []byte) []byte {
-	s := p.set
+func (s *Set) appendHeader(dst []byte, segments int) []byte {
 	dst = append(dst, s.TopicID[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.Fingerprint)
 	dst = binary.LittleEndian.AppendUint64(dst, s.storedNonce())
 	dst = s.appendOffset(dst)
-	n := 0
-	for n < len(p.segments) && p.segments[n].from < p.cut {
-		n++
+	if s.Hold == nil {
+		return binary.AppendUvarint(dst, uint64(segments))
 	}
-	if s.Hold != nil {
-		dst = binary.AppendUvarint(dst, uint64(n+holdCount))
-		dst = s.Hold.append(dst, s.Offset)
-	} else {
-		dst = binary.AppendUvarint(dst, uint64(n))
-	}
-	dst = append(dst, p.controls...)
-	var due int64
-	for i := range p.segments[:n] {
-		dst = p.segments[i].append(dst, s.Offset, due, p.cut)
-		due = p.segments[i].nextDue(due)
-	}
-	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst, castagnoli))
+	return s.Hold.append(binary.AppendUvarint(dst, uint64(segments+holdCount)), s.Offset)
 }
 
 // append encodes the hold, with its offsets relative to the set's watermark.
@@ -211,12 +142,12 @@ func (s *segment) nextDue(due int64) int64 {
 	return s.horizon.Due
 }
 
-func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
+func (s *segment) append(dst []byte, offset, due int64) []byte {
 	at := len(dst)
 	flags := byte(0)
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(s.from-offset))
-	dst = binary.AppendUvarint(dst, uint64(min(s.to, cut)-s.from))
+	dst = binary.AppendUvarint(dst, uint64(s.to-s.from))
 	if s.stale || s.lenient { // The segment was taken over from an earlier commit, written under other parsing settings.
 		flags |= flagStale
 	}
@@ -253,48 +184,18 @@ func (s *segmentPlan) append(dst []byte, offset, due, cut int64) []byte {
 			}
 		}
 	}
-	if s.pending.below(cut) > 0 {
+	if len(s.pending) > 0 {
 		flags |= flagPending
-		dst = s.pending.append(dst, cut)
+		dst = appendList(dst, s.pending, s.from)
 	}
-	if s.done.below(cut) > 0 {
+	if len(s.done) > 0 {
 		flags |= flagDone
-		dst = s.done.append(dst, cut)
+		dst = appendList(dst, s.done, s.from)
 	}
 	dst[at] = flags
 	return dst
 }
 
-func (s *segmentPlan) appendHorizon(dst []byte, done Key, offset int64) []byte {
+func (s *segment) appendHorizon(dst []byte, done Key, offset int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(dst, s.horizon.Due-done.Due), done.Offset-offset)
-}
-
-// encode returns the set as commit metadata of at most limit characters. It also returns the offset from which completed records
-// had to be left out to fit.
-func (s *Set) encode(limit int) (string, int64) { return s.withReadings().encodePlain(limit) }
-
-// encodePlain returns the set as commit metadata of at most limit characters, and the first offset that it left out to fit.
-// Unlike encode, it does not add the extra segment that says how record headers were parsed (Readings).
-func (s *Set) encodePlain(limit int) (string, int64) {
-	limit = min(max(limit, len(prefix)), maxMetadata)
-	most := encoding.DecodedLen(limit - len(prefix))
-	if most < minBytes {
-		return "", s.Offset
-	}
-	p := newSetPlan(s, most)
-	b := p.append(nil)
-	if len(b) > most {
-		p.fit()
-		b = p.append(b[:0])
-		if len(b) > most {
-			return "", s.Offset // the header itself is too long
-		}
-	}
-	switch {
-	case s.judgedAll:
-		return prefix3 + encoding.EncodeToString(b), p.cut
-	case p.controls != nil:
-		return prefix2 + encoding.EncodeToString(b), p.cut
-	}
-	return prefix + encoding.EncodeToString(b), p.cut
 }

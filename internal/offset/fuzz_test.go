@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -95,8 +96,8 @@ func requireWellFormed(t *testing.T, s *Set, size int) {
 
 func requireSameWritten(t *testing.T, s *Set) {
 	t.Helper()
-	m, cut := s.encode(math.MaxInt)
-	require.Equal(t, int64(math.MaxInt64), cut)
+	m, fits := s.encode(math.MaxInt)
+	require.True(t, fits)
 	again, err := Decode(m, s.TopicID, s.Offset)
 	require.NoError(t, err)
 	if !s.needsDS2() { // A floor below the watermark has no effect.
@@ -198,6 +199,7 @@ func (s *fuzzSource) set() *Set {
 		seg.done = s.spans(seg.from, seg.to)
 		set.segments = append(set.segments, seg)
 	}
+	slices.SortStableFunc(set.segments, compareSegments)
 	return set
 }
 
@@ -214,7 +216,7 @@ func FuzzRoundTrip(f *testing.F) {
 		src := fuzzSource(data)
 		s := src.set()
 		requireSameWritten(t, s)
-		m, cut := s.encode(limit)
+		m, cut := s.encodeLowest(limit)
 		require.LessOrEqual(t, len(m), max(limit, 0))
 		if m == "" {
 			return

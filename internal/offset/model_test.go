@@ -236,8 +236,8 @@ func (w *world) commitByDueTime() error {
 		return nil
 	}
 	s := w.describeByDueTime()
-	metadata, cut := s.encode(4096)
-	if cut < s.described() {
+	metadata, fits := s.encode(4096)
+	if !fits {
 		return nil
 	}
 	w.stats.ByDueTime++

@@ -100,8 +100,8 @@ func (t *Tracker) SkipVerdicts(below int64) {
 // copy above the watermark, so the client must wait while that list takes over a third of the metadata. limit is the
 // metadata's size limit in characters.
 func (s *Set) HasRoomForCopies(limit int) bool {
-	list := newListPlan(clip(s.copies.rejected, s.Offset, maxOffset), 0)
-	return 3*list.size(maxOffset) <= int64(encoding.DecodedLen(limit))
+	list := appendList(nil, clip(s.copies.rejected, s.Offset, maxOffset), 0)
+	return 3*len(list) <= encoding.DecodedLen(limit)
 }
 
 // takeAnswer finishes decoding a commit. The offset of a client's last request about copies is encoded as a special Receipt.

@@ -59,8 +59,8 @@ func commitByDueTime(t testing.TB, tr *Tracker) Encoded {
 		s.segments[i].trim(s.Offset)
 	}
 	s.segments = append(slices.DeleteFunc(s.segments, func(seg segment) bool { return !seg.worthStoring() }), tr.restored.unread...)
-	metadata, cut := s.encode(4096)
-	require.GreaterOrEqual(t, cut, s.described())
+	metadata, fits := s.encode(4096)
+	require.True(t, fits)
 	return Encoded{Offset: s.Offset, Metadata: metadata}
 }
 
@@ -293,7 +293,7 @@ func TestSetWithTooManySegmentsLosesOnlyTheHighest(t *testing.T) {
 	for i := range int64(12) {
 		set.segments = append(set.segments, segment{from: 10 * i, to: 10*i + 10, horizon: Key{500, 0}})
 	}
-	metadata, cut := set.encode(4096)
+	metadata, cut := set.encodeLowest(4096)
 	require.EqualValues(t, 10*maxSegments, cut)
 	next := restarted(t, Encoded{Metadata: metadata}, 5)
 	for o := range int64(120) {
