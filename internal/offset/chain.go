@@ -37,7 +37,7 @@ type recordKind uint8
 const (
 	deltaRecord     recordKind = iota // lists only the completed offsets that earlier progress records lack
 	snapshotRecord                    // one piece of a full listing; it begins where the previous piece ended
-	predictedRecord                   // has a predicted commit's metadata in place of the list, and is in no chain; see conversion.go
+	predictedRecord                   // has a predicted commit's metadata in place of the list, and is in no chain; see conversion
 )
 
 type checksum [8]byte

@@ -173,3 +173,12 @@ func TestGoldenCommitMetadataStillDecodes(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 }
+
+// Release 1.1.0 wrote these commits. A conversion repeats them, and must not make them longer.
+func TestStoredCommitsEncodeToTheSameMetadata(t *testing.T) {
+	for _, name := range []string{"many-lanes", "stalled-partition:1", "stalled-partition:ds1", "ambiguous", "listed-at-stop:true", "judged-ahead:pwd+wd"} {
+		e := stored(t, name)
+		metadata, _ := decoded(t, e).encode(4096)
+		require.Equal(t, e.Metadata, metadata, name)
+	}
+}

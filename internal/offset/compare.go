@@ -70,7 +70,7 @@ func compareSpans(ours, theirs iter.Seq[span]) (order Order) {
 	return order
 }
 
-// listedAtStop yields the completed offsets of a predicted commit that lists them all (see ListAll). It is nil for any other.
+// listedAtStop yields the completed offsets of a predicted commit that lists them all (see listLane). It is nil for any other.
 func (s *Set) listedAtStop() iter.Seq[span] {
 	i := slices.IndexFunc(s.segments, segment.listsAll)
 	if i < 0 || s.exact != nil {

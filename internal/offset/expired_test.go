@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRollbackToOldVersionDoesNotResendExpiredRecords(t *testing.T) {
+func TestFallbackDoesNotResendExpiredRecords(t *testing.T) {
 	const due = 1_000_000
 	tr, log := partlyDone(2, 1000), new(memoryLog)
 	commitExactly(t, tr, log, MinProgressLimit)
@@ -18,12 +18,12 @@ func TestRollbackToOldVersionDoesNotResendExpiredRecords(t *testing.T) {
 		}
 	}
 	enc := commitExactly(t, tr, log, MinProgressLimit)
-	require.Equal(t, Kept, asOldRelease(t, enc).Hold.Fate(3, due))
+	require.Equal(t, Kept, asFallback(t, enc).Hold.Fate(3, due))
 
 	next := New(Options{})
 	next.Restore(load(t, enc, log))
 	for at := next.SkipTo(0); at < 20_000; at = next.SkipTo(at + 1) {
 		next.Read(at, due, 7, false)
 	}
-	require.Equal(t, Kept, asOldRelease(t, commitExactly(t, next, log, 1<<16)).Hold.Fate(3, due), "after a restart")
+	require.Equal(t, Kept, asFallback(t, commitExactly(t, next, log, 1<<16)).Hold.Fate(3, due), "after a restart")
 }

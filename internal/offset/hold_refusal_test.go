@@ -17,7 +17,7 @@ func TestHeldInvalidRecordStaysPendingIfItsTransactionAborts(t *testing.T) {
 	doneAfter := func(batch ...int64) (done []bool) {
 		enc, fits := tryCommit(t, tr, new(memoryLog), 4096, batch, 0)
 		require.True(t, fits)
-		next, fallback := restored(decoded(t, enc)), restored(asOldRelease(t, enc))
+		next, fallback := restored(decoded(t, enc)), restored(asFallback(t, enc))
 		for at := range int64(3) {
 			next.MarkHeldRefusal(at)
 			fallback.MarkHeldRefusal(at)

@@ -83,8 +83,8 @@ func load(t testing.TB, enc Encoded, log *memoryLog) *Set {
 	return s
 }
 
-// asOldRelease decodes a commit like a reader that has lost the progress topic.
-func asOldRelease(t testing.TB, enc Encoded) *Set {
+// asFallback decodes a commit like a reader that has lost the progress topic.
+func asFallback(t testing.TB, enc Encoded) *Set {
 	t.Helper()
 	s, err := Decode(enc.Metadata, TopicID{}, enc.Offset)
 	require.NoError(t, err)
@@ -239,7 +239,7 @@ func (m *journalModel) makeSpace(j *Journal) {
 
 // checkRollback checks that the commit's fallback alone loses no record, and repeats none without an operator's decision.
 func (m *journalModel) checkRollback() {
-	old := asOldRelease(m.t, m.commit)
+	old := asFallback(m.t, m.commit)
 	tr := New(Options{Start: old.Offset})
 	tr.Restore(old)
 	for _, at := range slices.Sorted(maps.Keys(m.due)) {
@@ -300,7 +300,7 @@ func TestProgressTopicUsesAboutOneBitPerOffset(t *testing.T) {
 	s := load(t, enc, log)
 	require.Equal(t, slices.Collect(tr.pending.gaps(0, n)), slices.Collect(s.exact.pending.gaps(0, n)))
 	require.Equal(t, 1, Version(enc.Metadata))
-	require.Nil(t, asOldRelease(t, enc).Hold)
+	require.Nil(t, asFallback(t, enc).Hold)
 }
 
 func TestSmallCompletedSetNeedsNoProgressRecord(t *testing.T) {
@@ -354,7 +354,7 @@ func TestHeldRecordsStayHeldInCommitOfExactOffsets(t *testing.T) {
 		tr.Postpone(true)
 		enc := commitExactly(t, tr, new(memoryLog), 4096)
 		require.Equal(t, hold, load(t, enc, nil).Hold)
-		old := asOldRelease(t, enc).Hold
+		old := asFallback(t, enc).Hold
 		require.Equal(t, Kept, old.Fate(999, 1000))
 		require.Equal(t, hold != nil && hold.Below == 2000, old.Fate(1999, 5) == Kept)
 	}

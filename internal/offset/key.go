@@ -58,7 +58,7 @@ func earlier(a, b Key) Key {
 }
 
 // refusedLane is the lane of records that are dead-lettered instead of forwarded. Commits store no progress for this lane,
-// because changed settings may move its records to other lanes. A commit uses this lane id only as a flag; see rules.go.
+// because changed settings may move its records to other lanes. A commit uses this lane id only as a flag; see rereadMark.
 const refusedLane uint64 = 0
 
 // keyAndLane returns a record's Key and lane. A record that is to be dead-lettered (due is Refused) gets refusedLane.

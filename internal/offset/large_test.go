@@ -116,7 +116,7 @@ func TestHangingTargetPartitionRepeatsAndLosesNoRecord(t *testing.T) {
 	log := new(memoryLog)
 	e := commitExactly(t, tr, log, 4096)
 	require.LessOrEqual(t, len(e.Metadata), 4096)
-	hold := asOldRelease(t, e).Hold
+	hold := asFallback(t, e).Hold
 	next := newTracker(e.Offset)
 	next.Restore(load(t, e, log))
 	for o := e.Offset; o < n; o++ {

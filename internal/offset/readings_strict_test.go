@@ -54,7 +54,7 @@ func TestRefusedAmbiguousRecordStaysCompleteForReaderThatAcceptsIt(t *testing.T)
 		}
 	}
 	exact := commitAlone(t, tracker, 4096)
-	require.Equal(t, Kept, asOldRelease(t, exact).Hold.Fate(1, due))
+	require.Equal(t, Kept, asFallback(t, exact).Hold.Fate(1, due))
 
 	const listedByDueTime = 128 // Such a commit lists only 64 ranges.
 	for e, listed := range map[Encoded]int64{exact: records, stored(t, "ambiguous"): listedByDueTime} {

@@ -106,7 +106,7 @@ func TestRelinkKeepsToTheLimit(t *testing.T) {
 		}
 	}
 	committed := commitExactly(t, tr, log, 4096)
-	require.Nil(t, asOldRelease(t, committed).Hold)
+	require.Nil(t, asFallback(t, committed).Hold)
 	old, other := load(t, committed, log), longNamedLog{new(memoryLog)}
 
 	enc, err := old.Relink(t.Context(), other, "a-delay", 0, len(committed.Metadata), 1500)
@@ -115,7 +115,7 @@ func TestRelinkKeepsToTheLimit(t *testing.T) {
 	copied := load(t, enc, other.memoryLog)
 	require.Equal(t, Same, copied.Compare(old))
 	require.Nil(t, copied.Hold)
-	require.Equal(t, Kept, asOldRelease(t, enc).Hold.Fate(20_001, 1000))
+	require.Equal(t, Kept, asFallback(t, enc).Hold.Fate(20_001, 1000))
 
 	_, err = old.Relink(t.Context(), other, "a-delay", 0, 256, 1500)
 	require.ErrorIs(t, err, ErrNoRoom)

@@ -5,7 +5,7 @@ import "sort"
 // IsDone reports whether a commit without exact progress counts a record as complete, as Tracker.ReadPlaced would. Unlike that, it
 // keeps no state. unsure is true if the commit cannot say, because its writer may have read the record differently.
 //
-// fingerprint is the hash of the settings that gave k and lane. reread is true for a reread record (see rules.go).
+// fingerprint is the hash of the settings that gave k and lane. reread is true for a reread record (see Former).
 func (s *Set) IsDone(k Key, lane uint64, at Placement, fingerprint uint64, fromRules, reread bool) (done, unsure bool) {
 	if k.Offset < s.Offset || contains(s.skips, k.Offset) {
 		return true, false

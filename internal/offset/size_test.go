@@ -59,7 +59,7 @@ func requireSameAfterRestart(t *testing.T, f *flow) (holds bool) {
 	e := commitExactly(t, f.t, log, 4096)
 	require.LessOrEqual(t, len(e.Metadata), 4096)
 	require.Less(t, log.bytes, len(f.log)/7, "about a bit for each offset")
-	fallback := asOldRelease(t, e)
+	fallback := asFallback(t, e)
 	for _, set := range []*Set{load(t, e, log), fallback} {
 		again := New(Options{Start: e.Offset, Fingerprint: 1, Nonce: 3})
 		again.Restore(set)

@@ -206,7 +206,7 @@ func TestSkipRangesStayCompleteInLaterCommits(t *testing.T) {
 			tracker.Advance(readTo)
 		}
 		e := commitAlone(t, tracker, 4096)
-		for _, set := range []*Set{decoded(t, e), asOldRelease(t, e)} {
+		for _, set := range []*Set{decoded(t, e), asFallback(t, e)} {
 			next := restored(set)
 			require.False(t, next.Read(0, 1000, 7, false))
 			for _, at := range []int64{1, 49_999, 50_000, 99_999} {
