@@ -163,6 +163,7 @@ skipped       0
 left          114
 sent          100
   died again  2
+  retrying    0
   still quiet 98
 
 Dead-lettered again:
