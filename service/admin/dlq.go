@@ -20,7 +20,7 @@ type DLQOptions struct {
 	Server string // query a DLQ service, such as http://10.0.0.7:8080
 	Token  string // the bearer token of Server
 	// Progress is called while the dead-letter topics are scanned, or read for a filter by content. It may be nil.
-	Progress func(deadletter.Progress)
+	Progress func(deadletter.ScanStatus)
 }
 
 // OpenDLQ gives a dlq command access to dead letters: through the incident store, by scanning the dead-letter

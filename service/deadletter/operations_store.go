@@ -30,7 +30,7 @@ type Options struct {
 	// MaxCandidates is the most dead letters that one call on a store may read for a filter by content. Zero means no limit.
 	MaxCandidates int64
 	// Progress, if not nil, is called while such a call reads them.
-	Progress func(Progress)
+	Progress func(ScanStatus)
 	// FindRetries serves Operations.Retries. It may be nil.
 	FindRetries RetrySearch
 }

@@ -130,7 +130,7 @@ func TestMaskHidesEncodedRecordsInBase64OfPlainJSON(t *testing.T) {
 }
 
 // search counts the matches among dead letters that have the keys, values and headers of records.
-func search(t *testing.T, v recordview.Viewer, mask []string, f Filter, records ...delay.Record) (int64, Progress) {
+func search(t *testing.T, v recordview.Viewer, mask []string, f Filter, records ...delay.Record) (int64, ScanStatus) {
 	log := &fixedLog{}
 	for _, r := range records {
 		rec := deadLetter("orders-dlq", 0, log.end, time.Now(), "k", "Timeout", "no answer")
@@ -138,9 +138,9 @@ func search(t *testing.T, v recordview.Viewer, mask []string, f Filter, records 
 		log.records = append(log.records, rec)
 		log.end++
 	}
-	var last Progress
+	var last ScanStatus
 	s := scanner(t, &fixedTopics{logs: map[string][]*fixedLog{"orders-dlq": {log}}}, func(o *ScanOptions) {
-		o.Mask, o.Schemas, o.Progress = mask, v.Schemas, func(p Progress) { last = p }
+		o.Mask, o.Schemas, o.Progress = mask, v.Schemas, func(p ScanStatus) { last = p }
 	})
 	n, err := s.Count(t.Context(), f)
 	require.NoError(t, err)

@@ -26,15 +26,15 @@ type ScanOptions struct {
 	// Schemas, if not nil, decodes keys and values for display, search and edits.
 	Schemas *schemaregistry.Client
 	// Progress, if not nil, is called several times a second and at the end of a scan.
-	Progress func(Progress)
+	Progress func(ScanStatus)
 	// Patience is how long a scan may stall before it fails. The default is 15 s.
 	Patience time.Duration
 	// Now is the wall clock. The default is time.Now.
 	Now func() time.Time
 }
 
-// Progress reports how much of a scan is done.
-type Progress struct {
+// ScanStatus reports how much of a scan is done.
+type ScanStatus struct {
 	Records int64   // records read, whether or not they match the filter
 	Share   float64 // the fraction read, 0 to 1
 	// Unsearched counts the records whose values were not searched for Filter.Payload, because ScanOptions.Mask hides them entirely.

@@ -325,8 +325,8 @@ func (r *scanRun) report() (stop func()) {
 	}
 }
 
-func (r *scanRun) progress() Progress {
-	p := Progress{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load(), Undecoded: r.undecoded.Load()}
+func (r *scanRun) progress() ScanStatus {
+	p := ScanStatus{Records: r.records.Load(), Share: 1, Unsearched: r.unsearched.Load(), Undecoded: r.undecoded.Load()}
 	if r.total > 0 {
 		p.Share = float64(r.passed.Load()) / float64(r.total)
 	}

@@ -42,7 +42,7 @@ func (d *scanOperations) Stream(ctx context.Context, f Filter, records bool, tak
 		return err
 	}
 	if s.opts.Progress != nil {
-		s.opts.Progress(Progress{Share: 1}) // Nothing is left to read.
+		s.opts.Progress(ScanStatus{Share: 1}) // Nothing is left to read.
 	}
 	return stopped
 }

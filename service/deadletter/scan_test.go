@@ -129,14 +129,14 @@ func TestScanStopsOnCallbackError(t *testing.T) {
 
 func TestScanTellsCallbackWhatFractionItHasRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told []Progress
-		s := scanner(t, outage(time.Now()), func(o *ScanOptions) { o.Progress = func(p Progress) { told = append(told, p) } })
+		var told []ScanStatus
+		s := scanner(t, outage(time.Now()), func(o *ScanOptions) { o.Progress = func(p ScanStatus) { told = append(told, p) } })
 		require.NoError(t, s.Read(t.Context(), Filter{Key: new(string)}, nil))
-		require.Equal(t, Progress{Records: 120, Share: 1}, told[len(told)-1])
+		require.Equal(t, ScanStatus{Records: 120, Share: 1}, told[len(told)-1])
 		told = nil
 		require.NoError(t, s.Read(t.Context(), Filter{}, func(*delay.Record, *Incident) error { <-time.After(time.Second); return nil }))
 		require.Greater(t, len(told), 30)
-		require.True(t, slices.IsSortedFunc(told, func(a, b Progress) int { return int(a.Records - b.Records) }))
+		require.True(t, slices.IsSortedFunc(told, func(a, b ScanStatus) int { return int(a.Records - b.Records) }))
 		require.InDelta(t, 0.5, told[len(told)/2].Share, 0.2)
 	})
 }

@@ -75,11 +75,11 @@ type Listing struct {
 	Incidents []Incident `json:"incidents"`
 	// Next is the cursor of the next page; empty: this is the last.
 	Next string `json:"next,omitempty"`
-	// Miss says why a filter by content found nothing; a Scanner reports that in Progress instead. The HTTP API and the command
+	// Miss says why a filter by content found nothing; a Scanner reports that in ScanStatus instead. The HTTP API and the command
 	// line add why a search by record key did, for example because the time filter excludes that key's dead letters.
 	Miss string `json:"miss,omitempty"`
 	// Unreadable counts the dead letters between this page's cursor and the next that a filter by content could not search.
-	// They are not listed. A Scanner reports them in Progress instead.
+	// They are not listed. A Scanner reports them in ScanStatus instead.
 	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
@@ -141,9 +141,9 @@ type Stats struct {
 	Hours     []Tally  `json:"hours"`     // named by their start in RFC 3339; empty hours are omitted
 	Temporary float64  `json:"temporary"` // the fraction of incidents whose error a retry might have fixed; see the function Temporary
 	Advice    []string `json:"advice,omitempty"`
-	// Unreadable counts the dead letters that a filter by content could not search. A Scanner reports them in Progress instead.
+	// Unreadable counts the dead letters that a filter by content could not search. A Scanner reports them in ScanStatus instead.
 	Unreadable int64 `json:"unreadable,omitempty"`
-	// Miss says why a filter by content found nothing. A Scanner reports that in Progress instead.
+	// Miss says why a filter by content found nothing. A Scanner reports that in ScanStatus instead.
 	Miss string `json:"miss,omitempty"`
 }
 

@@ -126,10 +126,10 @@ func TestPayloadSearchCannotMatchTextOfMaskedFields(t *testing.T) {
 		rec.Value = []byte(value)
 		log.records, log.end = append(log.records, rec), log.end+1
 	}
-	count := func(mask []string, payload string) (int64, Progress) {
-		var last Progress
+	count := func(mask []string, payload string) (int64, ScanStatus) {
+		var last ScanStatus
 		s := scanner(t, &fixedTopics{logs: map[string][]*fixedLog{"orders-dlq": {log}}}, func(o *ScanOptions) {
-			o.Mask, o.Progress = mask, func(p Progress) { last = p }
+			o.Mask, o.Progress = mask, func(p ScanStatus) { last = p }
 		})
 		n, err := s.Count(t.Context(), Filter{Payload: payload})
 		require.NoError(t, err)

@@ -139,7 +139,7 @@ func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
 	p := terminal.NewProgress(c.ErrOrStderr())
 	var drawing sync.Mutex // guards p and the counts
 	var unsearched, undecoded int64
-	d.o.Progress = func(at deadletter.Progress) { // a scan calls this concurrently
+	d.o.Progress = func(at deadletter.ScanStatus) { // a scan calls this concurrently
 		drawing.Lock()
 		defer drawing.Unlock()
 		unsearched = max(unsearched, at.Unsearched) // Keep the highest count, because one dlq command may scan the topics several times.

@@ -59,7 +59,7 @@ func TestPayloadFilterWarnsHowManyRecordsItCouldNotSearch(t *testing.T) {
 	d.add(c, new(fakeBackend).open)
 	require.NoError(t, d.with(c, func(context.Context, deadletter.Operations) error {
 		for range 2 { // A command may scan more than once.
-			d.o.Progress(deadletter.Progress{Records: 5, Share: 1, Unsearched: 3})
+			d.o.Progress(deadletter.ScanStatus{Records: 5, Share: 1, Unsearched: 3})
 		}
 		return nil
 	}))

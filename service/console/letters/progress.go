@@ -66,7 +66,8 @@ func resumeLink(refusal *deadletter.RepeatError) string {
 	return web.Link(resumeRoute, "id", refusal.Replay)
 }
 
-type progress struct {
+// replayDetail is the data of a replay's page.
+type replayDetail struct {
 	replayRow
 	Local     bool
 	Err       error
@@ -121,7 +122,7 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 	if r.asksForRetries() {
 		// The search has its own time limit, which is as long as the page's.
 		s.Retries = new(r.backend.Retries(r.Context(), &s.Replay))
-		return r.page(progressTemplate, "Replay "+s.ID, &progress{replayRow: replayRow{Replay: s.Replay}}), nil
+		return r.page(progressTemplate, "Replay "+s.ID, &replayDetail{replayRow: replayRow{Replay: s.Replay}}), nil
 	}
 	if err := r.reachReplay(&s); err != nil {
 		return nil, err
@@ -134,7 +135,7 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		s.DiedAgain = stored.DiedAgain
 		s.DiedAgainUnknown = stored.DiedAgainUnknown
 	}
-	p := &progress{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
+	p := &replayDetail{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
 	if errors.As(s.Err, new(*deadletter.RepeatError)) {
 		p.Err = nil // It advises a flag. The page shows RepeatRisk instead.
 	}

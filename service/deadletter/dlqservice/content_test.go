@@ -37,8 +37,8 @@ func TestSearchObeysItsLimitReportsProgressAndStops(t *testing.T) {
 	require.NoError(t, err)
 	cluster, err := replayCluster(c, "group", zap.NewNop())
 	require.NoError(t, err)
-	var last deadletter.Progress
-	ops := deadletter.NewOperations(deadletter.Options{MaxCandidates: 2, Progress: func(p deadletter.Progress) { last = p }}, s, cluster, zap.NewNop())
+	var last deadletter.ScanStatus
+	ops := deadletter.NewOperations(deadletter.Options{MaxCandidates: 2, Progress: func(p deadletter.ScanStatus) { last = p }}, s, cluster, zap.NewNop())
 	defer ops.Close()
 	_, err = s.Add(t.Context(), []deadletter.Page{page})
 	require.NoError(t, err)
@@ -62,5 +62,5 @@ func TestSearchObeysItsLimitReportsProgressAndStops(t *testing.T) {
 	changed, err := ops.Change(t.Context(), deadletter.Change{Action: deadletter.Discard, Filter: f})
 	require.NoError(t, err)
 	require.EqualValues(t, 2, changed.Incidents)
-	require.Equal(t, deadletter.Progress{Records: 2, Share: 1}, last)
+	require.Equal(t, deadletter.ScanStatus{Records: 2, Share: 1}, last)
 }

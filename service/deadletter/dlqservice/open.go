@@ -22,7 +22,7 @@ import (
 var ErrStoreMissing = errors.New("there is no incident store")
 
 // OpenStore opens the configured incident store for a command. It never creates the SQLite file. progress and retries may be nil.
-func OpenStore(ctx context.Context, c *config.Config, progress func(deadletter.Progress), retries deadletter.RetrySearch, log *zap.Logger) (deadletter.Operations, error) {
+func OpenStore(ctx context.Context, c *config.Config, progress func(deadletter.ScanStatus), retries deadletter.RetrySearch, log *zap.Logger) (deadletter.Operations, error) {
 	path := sqlitePath(c)
 	if _, err := os.Stat(path); path != "" && errors.Is(err, os.ErrNotExist) {
 		if abs, err := filepath.Abs(path); err == nil {
@@ -36,7 +36,7 @@ func OpenStore(ctx context.Context, c *config.Config, progress func(deadletter.P
 }
 
 // OpenScan reads the dead-letter topics directly, without a store. progress may be nil.
-func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Logger) (deadletter.Operations, error) {
+func OpenScan(c *config.Config, progress func(deadletter.ScanStatus), log *zap.Logger) (deadletter.Operations, error) {
 	options, err := operationsOptions(c, true, log)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func OpenScan(c *config.Config, progress func(deadletter.Progress), log *zap.Log
 
 // openOperations opens the incident store and returns it with the Operations that use it. Closing the Operations closes the store.
 func openOperations(
-	ctx context.Context, c *config.Config, local bool, progress func(deadletter.Progress), retries deadletter.RetrySearch, log *zap.Logger,
+	ctx context.Context, c *config.Config, local bool, progress func(deadletter.ScanStatus), retries deadletter.RetrySearch, log *zap.Logger,
 ) (*store.Store, deadletter.StoreOperations, error) {
 	options, err := operationsOptions(c, local, log)
 	if err != nil {

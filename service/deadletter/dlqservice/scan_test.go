@@ -132,12 +132,12 @@ func TestScanWithSinceFilterDoesNotReadOlderRecords(t *testing.T) {
 			r.Timestamp = now.Add(time.Duration(i-47) * time.Hour)
 			testkafka.ProduceTo(t, b, r)
 		}
-		var last deadletter.Progress
-		s := startScanner(t, b, deadletter.ScanOptions{Topics: []string{topic}, Progress: func(p deadletter.Progress) { last = p }})
+		var last deadletter.ScanStatus
+		s := startScanner(t, b, deadletter.ScanOptions{Topics: []string{topic}, Progress: func(p deadletter.ScanStatus) { last = p }})
 		n, err := s.Count(t.Context(), deadletter.Filter{Since: now.Add(-90 * time.Minute)})
 		require.NoError(t, err)
 		require.EqualValues(t, 2, n)
-		require.Equal(t, deadletter.Progress{Records: 2, Share: 1}, last)
+		require.Equal(t, deadletter.ScanStatus{Records: 2, Share: 1}, last)
 	})
 }
 
