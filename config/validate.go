@@ -81,7 +81,7 @@ func unprintable(c rune) bool { return c < ' ' || c == 0x7f }
 // while a recent commit proves that it is still a member of the group.
 func (c *Config) checkCommit(p *problems) {
 	if format := c.Commit.Format; format != "auto" && format != "" {
-		p.add("commit.format", format, "want auto: remove this setting, and use version 1.0.0 for a rollback that needs ds1")
+		p.add("commit.format", format, "want auto: remove this setting")
 	}
 	least, name := c.membershipTimeout()
 	if c.Commit.Interval > least/3 {

@@ -11,7 +11,7 @@ import (
 const maxExcused = 1000
 
 // snoozeMark ends the retry-excused header of a delivered snooze. The circuit breaker does not count that delivery, so it must
-// not count the record's return either. Release 1.0.0 still reads the first number.
+// not count the record's return either.
 const snoozeMark = "/snooze"
 
 // excuses is the parsed retry-excused header, which the scheduler writes and consumers pass on. The header

@@ -44,8 +44,8 @@ func (f *Failure) Snooze(rec *Record, topic string, wait time.Duration) Outgoing
 
 // isSnooze reports whether a retry has retry-snooze: true and its own due time.
 //
-// Release 1.0.0 forwards retry-snooze, so a consumer may copy it to a later failure. It removes the due time headers,
-// which is why a record without one is not a snooze.
+// A retry topic can still hold failures to which a consumer copied retry-snooze, as releases before 1.1.0 forwarded it.
+// They have no due time, which is why a record without one is not a snooze.
 func (f *fields) isSnooze() bool {
 	if f.snooze == nil || !bytes.EqualFold(bytes.Trim(f.snooze.Value, "\" \t\r\n"), []byte("true")) {
 		return false

@@ -189,7 +189,7 @@ func (k *copier) planLimits(from, to targetState, now int64) (entries []state.En
 	if !changed {
 		return nil
 	}
-	for targets := range slices.Chunk(slices.Sorted(maps.Keys(used)), state.MaxDemands) {
+	for targets := range slices.Chunk(slices.Sorted(maps.Keys(used)), state.MaxClaims) {
 		limits := &state.Limits{Process: "copy-" + rand.Text(), Sequence: 1, Claims: map[string]state.Claim{}}
 		for _, target := range targets {
 			limit := k.to.Targets.Limits[k.to.Targets.LimitFor(target)]

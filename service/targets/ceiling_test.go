@@ -170,7 +170,7 @@ func TestRateLimitShareIsReservedForMemberThatRequestsNone(t *testing.T) {
 	s.group(flood, 0)
 	require.InEpsilon(t, 3000, s.measure(5*time.Second), 0.03)
 
-	s.log = append(s.log, state.Entry{Report: &state.Report{Member: "silent", Demand: map[string]float64{"slow": state.Backlog}}})
+	s.log = append(s.log, state.Entry{Report: &state.Report{Member: "silent"}})
 	s.run(time.Second)
 	require.InEpsilon(t, 3000, s.measure(5*time.Second), 0.03)
 }

@@ -22,7 +22,7 @@ const (
 	idleAfter = 5 * time.Second
 	// maxBuckets is the most targets that get their own token bucket. It bounds memory, because producers can name any number of
 	// targets. Further targets share one bucket for each rate limit, for which a report has no room to request a share.
-	maxBuckets = maxPages * state.MaxDemands
+	maxBuckets = maxPages * state.MaxClaims
 	// longAgo is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
 	longAgo = time.Duration(math.MinInt64 / 4)
 )

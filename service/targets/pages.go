@@ -8,7 +8,7 @@ import (
 	"delay-scheduler/service/cluster/state"
 )
 
-// A record of the state topic has room for the claims of state.MaxDemands targets. A process with more targets writes its report
+// A record of the state topic has room for the claims of state.MaxClaims targets. A process with more targets writes its report
 // as several records (pages). To the others, each page is a process of its own on the same seat.
 
 const (
@@ -23,7 +23,7 @@ type pageSizes [maxPages]int
 
 // add counts a target on the first page with room, and returns that page.
 func (s *pageSizes) add() (page int) {
-	page = slices.IndexFunc(s[:], func(n int) bool { return n < state.MaxDemands })
+	page = slices.IndexFunc(s[:], func(n int) bool { return n < state.MaxClaims })
 	s[page]++
 	return page
 }

@@ -199,7 +199,7 @@ func (l *Limiter) relay(target string, p *peer, c state.Claim, now time.Duration
 	case c.Over == 0 || until <= now:
 	case known:
 		l.relayed[target] = max(earlier, until)
-	case len(l.relayed) < state.MaxDemands:
+	case len(l.relayed) < state.MaxClaims:
 		l.relayed[target] = until
 	}
 }
@@ -210,7 +210,7 @@ func (l *Limiter) addRelayed(page *state.Limits, now time.Duration) {
 		switch {
 		case until <= now:
 			delete(l.relayed, target)
-		case len(page.Claims) < state.MaxDemands:
+		case len(page.Claims) < state.MaxClaims:
 			page.Claims[target] = state.Claim{Over: 1, OverMillis: (until - now + time.Millisecond - 1).Milliseconds()}
 		}
 	}

@@ -65,7 +65,7 @@ func (c catalog) plan(r Request, pause *state.Pause, exists map[string]bool, pau
 	if r.Redelivery {
 		own.Redelivery = true
 		own.Except = others
-		// Also pause each existing redelivery topic by name, because 1.0.0 reads and writes those pauses too.
+		// Also pause each existing redelivery topic by name, because the metrics and the status show only those.
 		for _, name := range e.redelivery {
 			if _, is := pauses[name]; !is {
 				e.entries = append(e.entries, state.Entry{Target: name, Pause: pause})

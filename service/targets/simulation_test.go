@@ -76,7 +76,7 @@ type process struct {
 	blockedUntil         time.Duration // the broker appends none of the process's records and reports before this time
 	inFlight, answered   []batch       // the first have the time at which they are appended
 	cannotWrite          bool
-	omitsRole            bool // like release 1.0.0, it reports no role while the group has no owners
+	omitsRole            bool // it reports no role while the group has no owners
 	writesOneRecord      bool // the further records of a report fail
 	position             int
 	readAt               time.Duration

@@ -25,8 +25,8 @@ type File struct {
 
 var notePrefix = []byte(`{"schedule":`)
 
-// note is what a record says about itself. It is stored as a delay-change header that is no audit.Entry: release 1.0.0 ignores
-// that, and would copy any other header to the runs.
+// note is what a record says about itself. It is stored as a delay-change header that is no audit.Entry: release 1.1.0 reads
+// it there, and would copy any other header to the runs.
 type note struct {
 	Repair  *repair        `json:"repair,omitempty"`
 	Refused *RefusedChange `json:"refused,omitempty"`

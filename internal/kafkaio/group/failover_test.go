@@ -363,8 +363,8 @@ var peersThatCannotSign = map[string]func(a, b, c *simMember){
 	"it has not committed yet":          func(_, _, c *simMember) { c.metadata = "" },
 	"its commit has no variants":        func(_, _, c *simMember) { c.metadata = "fixed" },
 	"it has a topic that others do not": func(_, _, c *simMember) { c.partition.Topic = "hidden-delay" },
-	"it is of an older release":         func(_, _, c *simMember) { c.announced = "" },
-	"another is of an older release": func(_, b, _ *simMember) {
+	"it is another program":             func(_, _, c *simMember) { c.announced = "" },
+	"a third is another program": func(_, b, _ *simMember) {
 		b.announced = ""
 		b.fast = false
 	},

@@ -26,10 +26,6 @@ var (
 		reason: "this member's own commits fail or are slow",
 		fix:    "run scheduler status, and check the group coordinator",
 	}
-	obstacleOldRelease = &obstacle{
-		reason: "nobody is evicted while a member runs an older release",
-		fix:    "upgrade that member",
-	}
 	obstacleSetting = &obstacle{
 		reason: "a member has group.instance_id, or lacks group.fast_failover",
 		fix:    "set group.fast_failover on that member, without group.instance_id",
@@ -78,8 +74,6 @@ func (ps *peers) obstacles() map[*obstacle][]string {
 
 func (ps *peers) obstacleOf(p *peer) *obstacle {
 	switch {
-	case p.announced == "":
-		return obstacleOldRelease
 	case p.announced != mayEvict: // Even a standby needs the setting, to evict this member.
 		return obstacleSetting
 	case len(p.assigned) == 0: // Its death delays no record.

@@ -30,11 +30,11 @@ func (g *simGroup) failReads(err error) { g.change(func() { g.readErr = err }) }
 
 func TestMemberWarnsOfAPeerThatItCouldNotEvict(t *testing.T) {
 	for reason, change := range map[string]func(a, b, c *simMember){
-		"older release":         func(_, _, c *simMember) { c.announced = "" },
-		"group.instance_id":     func(_, _, c *simMember) { c.announced = mayAwait },
-		"has not committed":     func(_, _, c *simMember) { c.metadata = "" },
-		"commit.metadata_limit": func(_, _, c *simMember) { c.metadata = "fixed" },
-		"sources":               func(_, _, c *simMember) { c.partition.Topic = "hidden-delay" },
+		"lacks group.fast_failover": func(_, _, c *simMember) { c.announced = "" },
+		"group.instance_id":         func(_, _, c *simMember) { c.announced = mayAwait },
+		"has not committed":         func(_, _, c *simMember) { c.metadata = "" },
+		"commit.metadata_limit":     func(_, _, c *simMember) { c.metadata = "fixed" },
+		"sources":                   func(_, _, c *simMember) { c.partition.Topic = "hidden-delay" },
 	} {
 		simulate(t, reason, func(g *simGroup) {
 			a, _, _ := g.start(fast, change)

@@ -112,7 +112,7 @@ func TestMemberWithoutCommitFormatV3SupportIsNotUpgraded(t *testing.T) {
 	require.False(t, Upgraded(pairs))
 }
 
-// Otherwise every rolling upgrade from 1.0.0 would report a mismatch.
+// Otherwise every rolling upgrade from 1.1.0 would report a mismatch.
 func TestAutoIsAnnouncedLikeTheValueThatItCanShareAGroupWith(t *testing.T) {
 	other := config.Default()
 	other.Sources[0].Integers = "big-endian"
@@ -120,10 +120,11 @@ func TestAutoIsAnnouncedLikeTheValueThatItCanShareAGroupWith(t *testing.T) {
 	require.Equal(t, Announcement(other), Announcement(config.Default()))
 }
 
-func TestNamesAreComparedOnlyWithMembersThatHaveTheSameDefault(t *testing.T) {
+func TestNamesAreAnnouncedUnderTheKeyOfTheLastRelease(t *testing.T) {
 	c := config.Default()
 	byKey := AnnouncedRules(Announcement(c))
-	require.NotContains(t, byKey, "sources[].names", "1.0.0 announces partition there for every source that does not set names")
+	require.Contains(t, byKey, "names")
+	require.NotContains(t, byKey, "sources[].names")
 	c.Sources[1].Names = "partition"
 	require.NotEqual(t, byKey, AnnouncedRules(Announcement(c)))
 }

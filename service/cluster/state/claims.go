@@ -26,7 +26,7 @@ type Limits struct {
 }
 
 // Role says how many records a process may have in flight if its reports stop. Any other value than these, such as
-// "member" or none, means each limit divided by all members. Release 1.0.0 writes those in and after a group without owners.
+// "member" or none, means each limit divided by all members. Only stored reports have those.
 type Role string
 
 // The roles of a process.
@@ -52,7 +52,7 @@ func (l *Limits) validate() error {
 	if l == nil {
 		return nil
 	}
-	if l.Process == "" || len(l.Process) > MaxText || len(l.Seat) > MaxText || len(l.Claims) > MaxDemands {
+	if l.Process == "" || len(l.Process) > MaxText || len(l.Seat) > MaxText || len(l.Claims) > MaxClaims {
 		return errors.New("the report has no valid process id, or too many claims")
 	}
 	for target, c := range l.Claims {

@@ -27,16 +27,13 @@ const (
 
 	// MaxText limits a pause's reason and author, in bytes.
 	MaxText = 500
-	// MaxDemands is the most targets in Report.Demand, and in Limits.Claims.
-	MaxDemands = 1024
+	// MaxClaims is the most targets in Limits.Claims.
+	MaxClaims = 1024
 	// maxValue limits a record value in bytes. It is above the largest valid report.
 	maxValue = 512 << 10
 	// maxMillis is the end of the year 9999 in epoch ms. A later time cannot be encoded as JSON.
 	maxMillis = 253402300799999
 )
-
-// Backlog is the value in Report.Demand for a target whose records are waiting. It means that the member would use any rate.
-const Backlog = -1
 
 // Pause describes since when, why and by whom a target is paused.
 type Pause struct {
@@ -54,11 +51,8 @@ type Pause struct {
 type Report struct {
 	Member string `json:"member"` // the member's id in the consumer group
 	// Applied is the offset in the state topic below which the member obeys every pause and resume.
-	Applied int64 `json:"applied"`
-	// Demand is the member's rate in records a second for each rate-limited target, or Backlog. Stored reports may have it,
-	// but nothing writes or uses it.
-	Demand map[string]float64 `json:"demand,omitempty"`
-	Limits *Limits            `json:"limits,omitempty"`
+	Applied int64   `json:"applied"`
+	Limits  *Limits `json:"limits,omitempty"`
 	// Checkpoint repeats all pauses now and then; see Reader.Checkpoint.
 	Checkpoint json.RawMessage `json:"checkpoint,omitempty"`
 }
@@ -163,13 +157,8 @@ func parseReport(value []byte) (*Report, error) {
 	if err := decode(value, &v, &v.Version); err != nil {
 		return nil, err
 	}
-	if v.Member == "" || len(v.Member) > MaxText || len(v.Demand) > MaxDemands {
-		return nil, errors.New("the report has no valid member id, or too many targets")
-	}
-	for target, demand := range v.Demand {
-		if !delay.ValidTopic(target) || demand < 0 && demand != Backlog {
-			return nil, errors.New("the report has an invalid target or demand")
-		}
+	if v.Member == "" || len(v.Member) > MaxText {
+		return nil, errors.New("the report has no valid member id")
 	}
 	if err := v.Limits.validate(); err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	}{
 		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{Since: time.UnixMilli(5).UTC(), Reason: "r", By: "b"}}},
 		{"pause/a", nil, Entry{Target: "a"}},
-		{"report", []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`), Entry{Report: &Report{Member: "m", Applied: 7, Demand: map[string]float64{"a": Backlog, "b": 2.5}}}},
+		{"report", []byte(`{"v":1,"member":"m","applied":7}`), Entry{Report: &Report{Member: "m", Applied: 7}}},
 		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
 		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
 		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, "", 0, false}}}},
@@ -48,7 +48,12 @@ var badRecords = [][2]string{
 	{"resumed/a", ``},
 	{"resumed/a", `{"v":1,"at_ms":-1}`},
 	{"report", `{"v":1}`},
-	{"report", `{"v":1,"member":"m","demand":{"a":-2}}`},
+}
+
+func TestStoredReportWithDemandStaysReadable(t *testing.T) {
+	e, err := parse([]byte("report"), []byte(`{"v":1,"member":"m","applied":7,"demand":{"a":-1,"b":2.5}}`))
+	require.NoError(t, err)
+	require.Equal(t, &Report{Member: "m", Applied: 7}, e.Report)
 }
 
 func TestParseRejectsInvalidStateRecords(t *testing.T) {

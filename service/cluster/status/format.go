@@ -96,7 +96,7 @@ type forecastBody struct {
 	Estimated  bool          `json:"targets_estimated,omitempty"`
 }
 
-// rangeBody has the count of a range's last step in Last and as a part of Later, because 1.0.0 refuses a longer Counts.
+// rangeBody has the count of a range's last step in Last and as a part of Later, because 1.1.0 reads it so, and refuses a longer Counts.
 type rangeBody struct {
 	Counts    []int `json:"counts,omitempty"`
 	Last      int   `json:"last,omitempty"`
