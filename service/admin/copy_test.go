@@ -115,7 +115,7 @@ func (g *groups) loaded(c *config.Config) *offset.Set {
 }
 
 func (g *groups) runSchedules(c *config.Config, until int64) connection.Committed {
-	commit := connection.Committed{Offset: 3, Metadata: (&spec.Progress{TopicID: g.ids[g.schedule].String(), Began: 1, Time: until}).Encode()}
+	commit := connection.Committed{Offset: 3, Metadata: (&spec.WrittenRuns{TopicID: g.ids[g.schedule].String(), Began: 1, Time: until}).Encode()}
 	g.commit(c.ScheduleGroup(), g.schedule, 0, commit)
 	return commit
 }

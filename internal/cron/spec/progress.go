@@ -12,16 +12,16 @@ import (
 const (
 	// ProgressPrefix begins the metadata of a schedule partition's commit.
 	ProgressPrefix = "sch1"
-	// MaxDowntimes is the most entries in Progress.Downtimes.
+	// MaxDowntimes is the most entries in WrittenRuns.Downtimes.
 	MaxDowntimes = 16
 )
 
 // ErrNewerProgress means that a later release wrote the commit.
 var ErrNewerProgress = errors.New("the commit has the format of a later release: upgrade this process")
 
-// Progress says up to which time a partition's runs are written. It is stored as the metadata of the runner's commit. The
+// WrittenRuns says up to which time a partition's runs are written. It is stored as the metadata of the runner's commit. The
 // committed offset is not a read position: it says that all invalid schedule records below it are dead-lettered.
-type Progress struct {
+type WrittenRuns struct {
 	// TopicID is the schedule topic's id. A commit with another id, such as one mirrored from another cluster, is ignored.
 	TopicID string `json:"id"`
 	// Began is when a runner first started on the partition and found no commit. No runs are written for earlier times.
@@ -36,10 +36,10 @@ type Progress struct {
 	Gap *Gap `json:"gap,omitempty"`
 	// Refusals lists the schedule records that were over a limit.
 	Refusals Refusals `json:"refused,omitzero"`
-	// Offsets is nil in a commit of release 1.0.0, which drops it. Copies of a Progress share it, so replace it to change it.
+	// Offsets is nil in a commit that a release before 1.1.0 stored. Copies share it, so replace it to change it.
 	Offsets *Offsets `json:"offsets,omitempty"`
 
-	counter *Counter // a cache for History, shared by copies of this Progress
+	counter *Counter // a cache for History, shared by copies of this value
 }
 
 // Offsets says which records of the partition a runner has finished with.
@@ -66,11 +66,11 @@ func (o *Offsets) Below(end int64) *Offsets {
 }
 
 // OffsetsOr returns p.Offsets. If the commit has none, everything below its offset is finished.
-func (p *Progress) OffsetsOr(committed int64) *Offsets {
+func (p *WrittenRuns) OffsetsOr(committed int64) *Offsets {
 	return cmp.Or(p.Offsets, &Offsets{Began: committed, First: committed, Repair: committed})
 }
 
-// Step records how far a runner has got with writing the runs in the period (Progress.Time, Until]. They are written for every
+// Step records how far a runner has got with writing the runs in the period (WrittenRuns.Time, Until]. They are written for every
 // schedule whose name has a hash of at most Hash.
 type Step struct {
 	Until int64  `json:"until"`
@@ -121,7 +121,7 @@ func (g *Gap) Describe() string {
 }
 
 // Encode returns the commit metadata.
-func (p *Progress) Encode() string {
+func (p *WrittenRuns) Encode() string {
 	text, _ := json.Marshal(p) // Marshalling strings and numbers cannot fail.
 	return ProgressPrefix + string(text)
 }
@@ -135,14 +135,14 @@ func ProgressVariant(metadata string, n int) string {
 }
 
 // Compare returns a positive number if p has written more of the partition's runs than other, and a negative one if fewer.
-func (p *Progress) Compare(other *Progress) int {
+func (p *WrittenRuns) Compare(other *WrittenRuns) int {
 	ours := cmp.Or(p.Step, &Step{})
 	theirs := cmp.Or(other.Step, &Step{})
 	return cmp.Or(cmp.Compare(p.Time, other.Time), cmp.Compare(ours.Until, theirs.Until), cmp.Compare(ours.Hash, theirs.Hash))
 }
 
 // ReadProgress parses commit metadata. It returns nil if a runner did not write it for the topic with this id.
-func ReadProgress(metadata, topicID string) (*Progress, error) {
+func ReadProgress(metadata, topicID string) (*WrittenRuns, error) {
 	text, ours := strings.CutPrefix(metadata, ProgressPrefix+"{")
 	if !ours {
 		if len(metadata) > 3 && metadata[:3] == ProgressPrefix[:3] && metadata[3] >= '1' && metadata[3] <= '9' {
@@ -150,7 +150,7 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 		}
 		return nil, nil
 	}
-	p := &Progress{counter: &Counter{}}
+	p := &WrittenRuns{counter: &Counter{}}
 	if json.Unmarshal([]byte("{"+text), p) != nil || p.TopicID != topicID || p.Time <= 0 || p.Step != nil && p.Step.Until <= p.Time {
 		return nil, nil
 	}
@@ -159,7 +159,7 @@ func ReadProgress(metadata, topicID string) (*Progress, error) {
 
 // History returns the scheduled time of a schedule's last run up to now (0 if there is none), and how many runs were skipped in
 // p.Downtimes and p.Gap. It ignores runs before the argument since, which is when the timing t took effect.
-func (p *Progress) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
+func (p *WrittenRuns) History(t *Timing, since, now int64, maxMissed int) (last, skipped int64) {
 	counter := cmp.Or(p.counter, &Counter{})
 	if g := p.Gap; g != nil && g.From > 0 {
 		skipped = counter.Between(t, max(since, g.From), min(g.To, now), 0).Total

@@ -23,7 +23,7 @@ func TestLatestRefusalsFitInDefaultCommitMetadata(t *testing.T) {
 		require.NoError(t, q.Admit(offset, 0))
 		require.Error(t, q.Admit(offset+1, 101))
 	}
-	p := Progress{
+	p := WrittenRuns{
 		Began: epoch, Time: epoch, Step: &Step{Until: epoch, Hash: math.MaxUint64},
 		Downtimes: slices.Repeat([]Downtime{{epoch, epoch}}, MaxDowntimes), Refusals: q.Refusals(), Gap: &Gap{From: epoch, To: epoch},
 	}

@@ -80,7 +80,7 @@ func TestScheduleRunGetsUserHeadersTargetAndTimes(t *testing.T) {
 }
 
 func TestScheduleHistoryGivesLastRunAndNumberOfSkippedRuns(t *testing.T) {
-	p := Progress{Began: epoch, Time: epoch + 65_000, Downtimes: []Downtime{{From: epoch + 25_000, To: epoch + 65_000}}}
+	p := WrittenRuns{Began: epoch, Time: epoch + 65_000, Downtimes: []Downtime{{From: epoch + 25_000, To: epoch + 65_000}}}
 	for missed, want := range map[string][2]int64{"latest": {epoch + 60_000, 3}, "all": {epoch + 60_000, 2}, "none": {epoch + 20_000, 4}} {
 		last, skipped := p.History(timing(t, "schedule-every=10s;schedule-missed="+missed), 0, 2*epoch, 2)
 		require.Equal(t, want, [2]int64{last, skipped}, missed)
@@ -142,7 +142,7 @@ func TestSchedulesWithSameCronExpressionShareCachedRunCount(t *testing.T) {
 }
 
 func TestEveryVariantOfProgressReadsTheSame(t *testing.T) {
-	plain := (&Progress{TopicID: "id", Began: 1, Time: 2}).Encode()
+	plain := (&WrittenRuns{TopicID: "id", Began: 1, Time: 2}).Encode()
 	for n := 1; n <= 4; n++ {
 		varied := ProgressVariant(plain, n)
 		require.NotEqual(t, ProgressVariant(plain, n-1), varied)

@@ -41,7 +41,7 @@ func newSubscription(t *testing.T) *subscription {
 	admin := testkafka.Admin(t, b)
 	topics, err := admin.ListTopics(t.Context(), "orders-schedule")
 	require.NoError(t, err)
-	progress := spec.Progress{TopicID: offset.TopicID(topics["orders-schedule"].ID).String(), Time: time.Now().UnixMilli()}
+	progress := spec.WrittenRuns{TopicID: offset.TopicID(topics["orders-schedule"].ID).String(), Time: time.Now().UnixMilli()}
 	commit := kadm.Offsets{}
 	commit.Add(kadm.Offset{Topic: "orders-schedule", At: 1, LeaderEpoch: -1, Metadata: progress.Encode()})
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), c.ScheduleGroup(), commit))

@@ -29,7 +29,7 @@ func TestScheduleListUsesCheckpointOfALostCommit(t *testing.T) {
 		return strings.Join(f.list(Query{}).Warnings, "\n")
 	}
 
-	stopped := spec.Progress{TopicID: info.ID.String(), Time: time.Now().Add(time.Hour).UnixMilli()}
+	stopped := spec.WrittenRuns{TopicID: info.ID.String(), Time: time.Now().Add(time.Hour).UnixMilli()}
 	warnings := warningsAfter(stopped.Encode())
 	require.Contains(t, warnings, "as of the last clean stop")
 	require.NotContains(t, warnings, "no scheduler has started")

@@ -31,7 +31,7 @@ func TestDeletingEndedSchedulesKeepsThoseWithARunLeft(t *testing.T) {
 		record("owed", "", endsIn(-time.Hour)), record("active", "", endsIn(48*time.Hour)), record("paused", "", "schedule-paused=true"))
 	info, _, err := f.oneTopic(t.Context(), "")
 	require.NoError(t, err)
-	stopped := spec.Progress{TopicID: info.ID.String(), Began: 1, Time: time.Now().Add(-24 * time.Hour).UnixMilli()}
+	stopped := spec.WrittenRuns{TopicID: info.ID.String(), Began: 1, Time: time.Now().Add(-24 * time.Hour).UnixMilli()}
 	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: stopped.Encode()}}}))
 
 	p := f.must(Request{Action: DeleteEnded})

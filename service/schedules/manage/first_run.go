@@ -28,7 +28,7 @@ func (r *firstRun) isWaiting(p *partition, now int64) bool {
 }
 
 // history is like version.history. r and progress may be nil.
-func (r *firstRun) history(progress *spec.Progress, maxMissed int) (last, skipped int64) {
+func (r *firstRun) history(progress *spec.WrittenRuns, maxMissed int) (last, skipped int64) {
 	if r == nil || r.unsure || progress == nil || r.offset < progress.Offsets.Began || r.offset >= progress.Offsets.First ||
 		r.timing.MissesFirstStart(r.written, progress.Began) {
 		return 0, 0

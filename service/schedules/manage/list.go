@@ -352,7 +352,7 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 }
 
 // mayHaveUnknownRuns reports whether compaction or a lost commit may hide runs from history.
-func (v *version) mayHaveUnknownRuns(progress *spec.Progress) bool {
+func (v *version) mayHaveUnknownRuns(progress *spec.WrittenRuns) bool {
 	commitWasLost := progress != nil && progress.Gap != nil
 	if v.forgotten || !commitWasLost {
 		return v.forgotten
@@ -362,7 +362,7 @@ func (v *version) mayHaveUnknownRuns(progress *spec.Progress) bool {
 
 // history returns the time of the schedule's last run and the number of skipped runs. It also covers the schedule's earlier
 // timing settings, which are in v.periods.
-func (v *version) history(progress *spec.Progress, until int64, maxMissed int) (last, skipped int64) {
+func (v *version) history(progress *spec.WrittenRuns, until int64, maxMissed int) (last, skipped int64) {
 	if progress == nil {
 		return 0, 0
 	}

@@ -70,7 +70,7 @@ type partition struct {
 	whole    func(name string) bool // whether to keep a schedule's whole record
 	records  int64                  // the number applied
 	end      int64
-	progress *spec.Progress // up to which time the partition's runs are written; nil if no schedule runner has started
+	progress *spec.WrittenRuns // up to which time the partition's runs are written; nil if no schedule runner has started
 }
 
 // topic is the state of a schedule topic.
@@ -133,7 +133,7 @@ func (s *Service) loadAll(ctx context.Context, t *topic, p *partition, from int6
 
 // reset prepares a partition for the first record of its log.
 func (s *Service) reset(t *topic, p *partition) {
-	quota := spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.Progress{}).Refusals)
+	quota := spec.NewQuota(s.limits.MaxCount, int64(s.limits.MaxBytes), cmp.Or(p.progress, &spec.WrittenRuns{}).Refusals)
 	quota.Truncate(p.end)
 	p.ledger = spec.NewLedger(t.id, quota)
 	p.ledger.Mask = s.mask.Refusal
@@ -299,7 +299,7 @@ func (s *Service) readProgress(ctx context.Context, t *topic) {
 		if p.progress != nil && p.progress.Gap != nil && wall.Since(time.UnixMilli(p.progress.Gap.To)) < gapShown {
 			t.warnf("in partition %d, %s", i, p.progress.Gap.Describe())
 		}
-		oldest = min(oldest, cmp.Or(p.progress, &spec.Progress{}).Time)
+		oldest = min(oldest, cmp.Or(p.progress, &spec.WrittenRuns{}).Time)
 	}
 	switch at := time.UnixMilli(oldest); {
 	case err != nil:

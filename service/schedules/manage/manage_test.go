@@ -226,7 +226,7 @@ func TestPausedScheduleShowsItsLastRunBeforeThePause(t *testing.T) {
 		rec.Timestamp, d.Paused = at, true
 		v, _ = p.apply(rec)
 	}
-	last, skipped := v.history(&spec.Progress{Time: 20 * hour, Downtimes: []spec.Downtime{{From: hour, To: 4 * hour}, {From: 10 * hour, To: 15 * hour}}}, 20*hour, 10)
+	last, skipped := v.history(&spec.WrittenRuns{Time: 20 * hour, Downtimes: []spec.Downtime{{From: hour, To: 4 * hour}, {From: 10 * hour, To: 15 * hour}}}, 20*hour, 10)
 	require.Equal(t, []int64{6 * hour, 2}, []int64{last, skipped})
 }
 
@@ -236,7 +236,7 @@ func TestScheduleListTakesLastRunTimeFromOffsetCommit(t *testing.T) {
 	require.Contains(t, f.list(Query{}).Warnings[0], "no scheduler has started")
 	info, _, err := f.oneTopic(t.Context(), "")
 	require.NoError(t, err)
-	progress := spec.Progress{TopicID: info.ID.String(), Time: time.Now().Add(time.Hour).UnixMilli()}
+	progress := spec.WrittenRuns{TopicID: info.ID.String(), Time: time.Now().Add(time.Hour).UnixMilli()}
 	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
 	require.Eventually(t, func() bool { return !f.list(Query{}).Schedules[0].LastRun.IsZero() }, time.Minute, 200*time.Millisecond)
 }
@@ -247,7 +247,7 @@ func TestScheduleListCountsAndWarnsOfRunsThatALostCommitLeftOut(t *testing.T) {
 	info, _, err := f.oneTopic(t.Context(), "")
 	require.NoError(t, err)
 	from := time.Now().UnixMilli()
-	progress := spec.Progress{TopicID: info.ID.String(), Began: from + 60_000, Time: from + 60_000, Gap: &spec.Gap{From: from, To: from + 60_000}}
+	progress := spec.WrittenRuns{TopicID: info.ID.String(), Began: from + 60_000, Time: from + 60_000, Gap: &spec.Gap{From: from, To: from + 60_000}}
 	require.NoError(t, f.admin.Commit(t.Context(), f.config.ScheduleGroup(), map[string]map[int32]connection.Committed{testTopic: {0: {Metadata: progress.Encode()}}}))
 	require.Contains(t, f.list(Query{}).Warnings[0], "may be missing")
 	loaded, err := f.load(t.Context(), info, nil, func(string) bool { return false })

@@ -134,7 +134,7 @@ func jittered(runs, lastDue int64) unsent {
 
 // remaining counts the delayed runs of this version and of the earlier ones. It goes by their times alone, so some may have
 // been skipped or cancelled.
-func (v *version) remaining(progress *spec.Progress, now int64) (runs, lastDue int64) {
+func (v *version) remaining(progress *spec.WrittenRuns, now int64) (runs, lastDue int64) {
 	if progress == nil {
 		return 0, 0
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // commit stores a runner's progress, with the time and topic id filled in.
-func (f *fixture) commit(offset int64, progress spec.Progress) {
+func (f *fixture) commit(offset int64, progress spec.WrittenRuns) {
 	info, _, err := f.oneTopic(f.t.Context(), "")
 	require.NoError(f.t, err)
 	progress.TopicID, progress.Time = info.ID.String(), time.Now().UnixMilli()
@@ -128,7 +128,7 @@ func TestF176RefusedChangeIsNamedUntilAValidOne(t *testing.T) {
 	}
 	requireNamed()
 	f.produce(f.repairOf("a"))
-	f.commit(3, spec.Progress{Offsets: &spec.Offsets{Repair: 3}})
+	f.commit(3, spec.WrittenRuns{Offsets: &spec.Offsets{Repair: 3}})
 	requireNamed()
 
 	require.True(t, f.must(setForm(Form{Cron: "0 9 * * MON"})).Written)
@@ -138,7 +138,7 @@ func TestF176RefusedChangeIsNamedUntilAValidOne(t *testing.T) {
 func TestScheduleThatAnOlderReleaseStoppedIsListedAsInvalid(t *testing.T) {
 	f := setUp(t, 1)
 	f.produce(cronRecord("a", "0 9 * * *"), cronRecord("a", "0 24 * * *"))
-	f.commit(2, spec.Progress{})
+	f.commit(2, spec.WrittenRuns{})
 	require.Equal(t, Invalid, f.show("a").State)
 }
 
@@ -151,7 +151,7 @@ func TestF160StartOfNowIsTheNextRunAndThenTheLast(t *testing.T) {
 		require.WithinDuration(t, last, s.LastRun, 0)
 		require.WithinDuration(t, next, s.NextRuns[0], 0)
 	}
-	f.commit(0, spec.Progress{Offsets: &spec.Offsets{}})
+	f.commit(0, spec.WrittenRuns{Offsets: &spec.Offsets{}})
 	p := f.must(setForm(form))
 	require.Empty(t, warningsOf(p))
 	requireRuns(p.Changes[0].Schedule, time.Time{}, start)
@@ -161,9 +161,9 @@ func TestF160StartOfNowIsTheNextRunAndThenTheLast(t *testing.T) {
 	hourly := f.must(Request{Action: Set, Forms: []*Form{{Name: "hourly", Target: "t", Every: "1h", Start: form.Start}}})
 	require.ErrorIs(t, hourly.checkFirstRuns(start.Add(61*time.Second)), ErrConflict)
 
-	f.commit(1, spec.Progress{}) // A commit without Offsets has passed the record, and sent nothing.
+	f.commit(1, spec.WrittenRuns{}) // A commit without Offsets has passed the record, and sent nothing.
 	requireRuns(f.show("a"), time.Time{}, start.Add(720*time.Hour))
-	f.commit(1, spec.Progress{Offsets: &spec.Offsets{First: 1}})
+	f.commit(1, spec.WrittenRuns{Offsets: &spec.Offsets{First: 1}})
 	requireRuns(f.show("a"), start, start.Add(720*time.Hour))
 
 	moved := start.Add(time.Second)

@@ -119,10 +119,10 @@ func TestF84RemainingRunsAreThoseThatJitterDelaysBeyondTheChange(t *testing.T) {
 	require.NoError(t, err)
 	v := &version{Definition: d, periods: []period{{timing, began}, {stopped, paused}}}
 
-	gotRuns, gotDue := v.remaining(&spec.Progress{Began: began}, now)
+	gotRuns, gotDue := v.remaining(&spec.WrittenRuns{Began: began}, now)
 	require.Equal(t, runs, gotRuns)
 	require.Equal(t, lastDue, gotDue)
-	gotRuns, _ = v.remaining(&spec.Progress{Began: began}, lastDue)
+	gotRuns, _ = v.remaining(&spec.WrittenRuns{Began: began}, lastDue)
 	require.Zero(t, gotRuns)
 }
 

@@ -140,9 +140,9 @@ func TestForRefusesWhatTheRunnerMayStillSend(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 	refused(r.For, "no scheduler has committed the run")
-	f.commit(0, spec.Progress{}) // The runner has not read the record.
+	f.commit(0, spec.WrittenRuns{}) // The runner has not read the record.
 	refused(r.For, "no scheduler has committed the run")
-	f.commit(1, spec.Progress{})
+	f.commit(1, spec.WrittenRuns{})
 	refused(f.show("a").NextRuns[0].Format(time.DateOnly), "still to come")
 	refused("2020-01-01", "the nearest is at "+r.For)
 	refused("09:00", "has no date")
@@ -154,7 +154,7 @@ func TestForRefusesWhatTheRunnerMayStillSend(t *testing.T) {
 func TestForNeedsForceIfTheSourceHasTheRun(t *testing.T) {
 	f := setUp(t, 1)
 	r, at := f.missFirstRun()
-	f.commit(1, spec.Progress{})
+	f.commit(1, spec.WrittenRuns{})
 	f.produce(sourceRecord(0, "b", at), sourceRecord(0, "a", "1700000000000"))
 	rival := f.plan(r)
 	forcedRival := f.plan(Request{Action: Trigger, Name: "a", By: "bob", For: r.For, Force: true})
@@ -185,7 +185,7 @@ func TestForNeedsForceIfTheSourceHasTheRun(t *testing.T) {
 func TestSimultaneousTriggersOfOneRunReplaceEachOther(t *testing.T) {
 	f := setUp(t, 1)
 	r, _ := f.missFirstRun()
-	f.commit(1, spec.Progress{})
+	f.commit(1, spec.WrittenRuns{})
 	f.beforeWrite = func() {
 		f.beforeWrite = func() {}
 		f.must(r)
@@ -198,7 +198,7 @@ func TestSimultaneousTriggersOfOneRunReplaceEachOther(t *testing.T) {
 func TestForFindsTheRunAfterPartitionsWereAdded(t *testing.T) {
 	f := setUp(t, 1)
 	r, at := f.missFirstRun()
-	f.commit(1, spec.Progress{})
+	f.commit(1, spec.WrittenRuns{})
 	_, err := testkafka.Admin(t, f.broker).UpdatePartitions(t.Context(), 3, "orders-delay")
 	require.NoError(t, err)
 	f.produce(sourceRecord((delay.Placement{}.Partition([]byte("a"), 3)+1)%3, "a", at))
@@ -208,7 +208,7 @@ func TestForFindsTheRunAfterPartitionsWereAdded(t *testing.T) {
 func TestForSaysWhenRetentionHidesWhetherTheRunWasSent(t *testing.T) {
 	f := setUp(t, 1)
 	r, _ := f.missFirstRun()
-	f.commit(1, spec.Progress{})
+	f.commit(1, spec.WrittenRuns{})
 	old := []*kgo.Record{sourceRecord(0, "b", ""), sourceRecord(0, "b", "")}
 	for _, rec := range old {
 		rec.Timestamp = time.Now().Add(-96 * time.Hour)

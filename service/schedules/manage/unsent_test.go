@@ -18,19 +18,19 @@ func TestUnwrittenRunsAreCountedAsTheRunnerWillWriteThem(t *testing.T) {
 	const now = began + 10*hour + 1
 	for name, c := range map[string]struct {
 		missed      spec.Missed
-		progress    spec.Progress
+		progress    spec.WrittenRuns
 		lastWritten int64
 		pausedAt    int64
 		want        int64
 	}{
-		"all":                 {missed: spec.MissedAll, progress: spec.Progress{Time: began + 4*hour}, want: 6},
-		"latest":              {missed: spec.MissedLatest, progress: spec.Progress{Time: began + 4*hour}, want: 1},
-		"none":                {missed: spec.MissedNone, progress: spec.Progress{Time: began + 4*hour}},
-		"short interruption":  {missed: spec.MissedNone, progress: spec.Progress{Time: now - 5000}, want: 1},
-		"running":             {missed: spec.MissedAll, progress: spec.Progress{Time: now}},
-		"written, no commit":  {missed: spec.MissedAll, progress: spec.Progress{Time: began + 4*hour}, lastWritten: began + 8*hour, want: 2},
-		"step is past it":     {missed: spec.MissedAll, progress: spec.Progress{Time: began, Step: &spec.Step{Until: began + 9*hour, Hash: spec.Hash("a")}}, want: 1},
-		"paused in an outage": {missed: spec.MissedAll, progress: spec.Progress{Time: began + 4*hour}, pausedAt: began + 7*hour, want: 3},
+		"all":                 {missed: spec.MissedAll, progress: spec.WrittenRuns{Time: began + 4*hour}, want: 6},
+		"latest":              {missed: spec.MissedLatest, progress: spec.WrittenRuns{Time: began + 4*hour}, want: 1},
+		"none":                {missed: spec.MissedNone, progress: spec.WrittenRuns{Time: began + 4*hour}},
+		"short interruption":  {missed: spec.MissedNone, progress: spec.WrittenRuns{Time: now - 5000}, want: 1},
+		"running":             {missed: spec.MissedAll, progress: spec.WrittenRuns{Time: now}},
+		"written, no commit":  {missed: spec.MissedAll, progress: spec.WrittenRuns{Time: began + 4*hour}, lastWritten: began + 8*hour, want: 2},
+		"step is past it":     {missed: spec.MissedAll, progress: spec.WrittenRuns{Time: began, Step: &spec.Step{Until: began + 9*hour, Hash: spec.Hash("a")}}, want: 1},
+		"paused in an outage": {missed: spec.MissedAll, progress: spec.WrittenRuns{Time: began + 4*hour}, pausedAt: began + 7*hour, want: 3},
 	} {
 		d := spec.Definition{Name: "a", Target: "orders", Every: time.Hour, Missed: c.missed}
 		v := &version{Definition: d}

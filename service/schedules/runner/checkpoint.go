@@ -30,7 +30,7 @@ const (
 
 // isRecent reports whether a runner has advanced the commit lately, and while this process was running. Only then is it certain
 // that no other group has written later runs.
-func (c *clients) isRecent(p *spec.Progress) bool {
+func (c *clients) isRecent(p *spec.WrittenRuns) bool {
 	at := max(p.Time, cmp.Or(p.Step, &spec.Step{}).Until)
 	return c.now()-at <= min(time.Since(c.started), recentCommit).Milliseconds()
 }

@@ -84,7 +84,7 @@ func TestClockFollowsTheBrokersOnlyWhileItIsAhead(t *testing.T) {
 func TestTakeoverAfterALongSessionTimeoutSkipsNoRun(t *testing.T) {
 	c := config.Default()
 	c.Group.SessionTimeout = 2 * time.Minute // as in the chart's StatefulSet
-	table := newTable(c.ScheduleLimits(), "source", spec.Progress{Began: epoch, Time: epoch})
+	table := newTable(c.ScheduleLimits(), "source", spec.WrittenRuns{Began: epoch, Time: epoch})
 	out := (&spec.Definition{Name: "tick", Target: "t", Every: time.Second}).Record("")
 	require.Nil(t, table.apply(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}, epoch))
 	takeover := maxRound + c.Group.SessionTimeout + c.Group.RebalanceTimeout

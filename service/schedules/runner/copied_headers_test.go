@@ -22,7 +22,7 @@ func withChangesOf(read, out delay.Outgoing) delay.Outgoing {
 }
 
 func tableAfter(records ...delay.Outgoing) *table {
-	return tableOf(modelLimits, spec.Progress{Time: epoch}, logOf(records...))
+	return tableOf(modelLimits, spec.WrittenRuns{Time: epoch}, logOf(records...))
 }
 
 func TestCopiedHeadersEndNoPause(t *testing.T) {

@@ -35,7 +35,7 @@ const (
 
 // otherCommit is a usable commit for the partition from another scheduler group, or from a checkpoint.
 type otherCommit struct {
-	*spec.Progress
+	*spec.WrittenRuns
 
 	group  string
 	offset int64
@@ -62,15 +62,15 @@ func (p *partition) gather(ctx context.Context, c kafkaio.Claim, now int64) (*ev
 		p.completeOffsets(ctx, own, c.Committed)
 	}
 	if e.other != nil {
-		p.completeOffsets(ctx, e.other.Progress, e.other.offset)
+		p.completeOffsets(ctx, e.other.WrittenRuns, e.other.offset)
 	}
 	switch decideStart(e) {
 	case resumeOwn:
 		p.noteCompaction(ctx, own, c.Committed, now)
 	case resumeOther:
-		p.noteCompaction(ctx, e.other.Progress, e.other.offset, now)
+		p.noteCompaction(ctx, e.other.WrittenRuns, e.other.offset, now)
 	case resumeCheckpoint:
-		p.noteCompaction(ctx, e.checkpoint.Progress, e.checkpoint.offset, now)
+		p.noteCompaction(ctx, e.checkpoint.WrittenRuns, e.checkpoint.offset, now)
 	case beginNow, beginEarlier, beginWithGap:
 	}
 	return e, context.Cause(ctx)
@@ -78,7 +78,7 @@ func (p *partition) gather(ctx context.Context, c kafkaio.Claim, now int64) (*ev
 
 // completeOffsets gives Offsets to a commit that lacks them. Its offset stays at a record whose dead letter waits, but it has acted
 // on every record that is older than its time.
-func (p *partition) completeOffsets(ctx context.Context, progress *spec.Progress, committed int64) {
+func (p *partition) completeOffsets(ctx context.Context, progress *spec.WrittenRuns, committed int64) {
 	if progress.Offsets != nil {
 		return
 	}
@@ -133,15 +133,15 @@ func (p *partition) findOtherCommit(ctx context.Context, now int64) (furthest *o
 		switch {
 		case progress == nil, !strings.HasSuffix(commit.Group, scheduleGroupSuffix):
 		case p.isAhead(progress, now):
-		case furthest == nil || progress.Compare(furthest.Progress) > 0:
-			furthest = &otherCommit{Progress: progress, group: commit.Group, offset: commit.Offset}
+		case furthest == nil || progress.Compare(furthest.WrittenRuns) > 0:
+			furthest = &otherCommit{WrittenRuns: progress, group: commit.Group, offset: commit.Offset}
 		}
 	}
 	return furthest
 }
 
 // isAhead reports whether a commit was written by a wrong clock. It would stop all runs.
-func (p *partition) isAhead(progress *spec.Progress, now int64) bool {
+func (p *partition) isAhead(progress *spec.WrittenRuns, now int64) bool {
 	return progress.Time > now+lead+p.config.Clock.MaxSkew.Milliseconds()
 }
 

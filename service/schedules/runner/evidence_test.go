@@ -29,7 +29,7 @@ func TestSearchAsksForTheCommitsOfManyGroupsAtOnce(t *testing.T) {
 	p := &partition{clients: &clients{config: c, admin: admin}, topic: topic, log: zap.NewNop()}
 	committer := testkafka.Admin(t, cluster)
 	for i := range int64(groups) {
-		progress := spec.Progress{TopicID: p.topicID.String(), Began: epoch, Time: epoch + i}
+		progress := spec.WrittenRuns{TopicID: p.topicID.String(), Began: epoch, Time: epoch + i}
 		offsets := kadm.Offsets{}
 		offsets.Add(kadm.Offset{Topic: topic, At: i, LeaderEpoch: -1, Metadata: progress.Encode()})
 		require.NoError(t, committer.CommitAllOffsets(t.Context(), fmt.Sprint(i, scheduleGroupSuffix), offsets))

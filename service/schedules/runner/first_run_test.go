@@ -80,7 +80,7 @@ func TestFirstRun(t *testing.T) {
 		"downtime, a later run":     {log: []delay.Outgoing{with(-5, time.Minute, "")}, committed: -1000, now: 90_000, want: []int64{59_995}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			progress := spec.Progress{Began: epoch + tt.began, Time: epoch + tt.committed}
+			progress := spec.WrittenRuns{Began: epoch + tt.began, Time: epoch + tt.committed}
 			var got []int64
 			for range 2 { // The second runner adds none.
 				table := tableOf(modelLimits, progress, logOf(tt.log...))
@@ -115,7 +115,7 @@ func TestFirstRunPrecedesTheFirstStartAndSurvivesALostCommit(t *testing.T) {
 
 func TestFirstRunWithinAHalfWrittenStepIsSentOnce(t *testing.T) {
 	for _, done := range []uint64{spec.Hash("a") - 1, spec.Hash("a")} {
-		progress := spec.Progress{Time: epoch, Step: &spec.Step{Until: epoch + lead, Hash: done}}
+		progress := spec.WrittenRuns{Time: epoch, Step: &spec.Step{Until: epoch + lead, Hash: done}}
 		table := tableOf(modelLimits, progress, logOf(tick("a", monthlyFrom(epoch+1000))))
 		runs := 0
 		for table.step != nil || table.begin(epoch, farFuture) {
@@ -131,7 +131,7 @@ func TestRewriteThatCompactionMayHaveLeftAloneGetsNoFirstRun(t *testing.T) {
 		log := logOf(tick("a", monthlyFrom(epoch-5)))
 		log[0].Offset = tt.offset
 		gap := &spec.Gap{Stop: epoch - 1000, To: epoch + tt.downtime}
-		table := tableOf(modelLimits, spec.Progress{Time: epoch - 1000, Gap: gap, Offsets: &spec.Offsets{First: tt.offset}}, log)
+		table := tableOf(modelLimits, spec.WrittenRuns{Time: epoch - 1000, Gap: gap, Offsets: &spec.Offsets{First: tt.offset}}, log)
 		var runs, skipped int64
 		for table.step != nil || table.begin(epoch+tt.downtime, farFuture) {
 			b := table.take(batchRuns)
@@ -152,7 +152,7 @@ func TestRecordsThatAnOlderReleaseHasReadAboveItsCommitAreFinished(t *testing.T)
 		f.append(0, tick("never", invalid), tick("stopped", nil), tick("stopped", invalid), tick("invoice", monthlyFrom(time.Now().UnixMilli()-5000)))
 		topics, err := testkafka.Admin(f, f.broker).ListTopics(f.Context(), topic)
 		require.NoError(f, err)
-		progress := spec.Progress{TopicID: offset.TopicID(topics[topic].ID).String(), Time: time.Now().UnixMilli() + spec.Notice.Milliseconds() + 1}
+		progress := spec.WrittenRuns{TopicID: offset.TopicID(topics[topic].ID).String(), Time: time.Now().UnixMilli() + spec.Notice.Milliseconds() + 1}
 		f.setCommit(progress.Encode())
 
 		f.start()
@@ -175,7 +175,7 @@ func TestLateFirstRunIsWithheldOnlyIfCompactionMayHideIt(t *testing.T) {
 		"after the commit":     {offset: 1, start: -hour, committed: -hour - 1, compacted: 1, runs: 1},
 		"not late":             {offset: 1, start: -60_000, committed: -1000, compacted: 1, runs: 1},
 	} {
-		table := newTable(modelLimits, "source", spec.Progress{Time: epoch + tt.committed})
+		table := newTable(modelLimits, "source", spec.WrittenRuns{Time: epoch + tt.committed})
 		table.hidden = hiddenRuns{writtenUpTo: epoch + tt.committed, compactedUpTo: epoch + tt.compacted}
 		rec := logOf(tick("a", monthlyFrom(epoch+tt.start)))[0]
 		rec.Offset = tt.offset

@@ -36,7 +36,7 @@ func TestSameSchedulesRunAfterCompactionAndRestartAtTheLimit(t *testing.T) {
 	limits := config.Schedules{MaxCount: 4, MaxBytes: 2000}.WithDefaults()
 	for seed := range testseed.Range(t, 40) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		table := newTable(limits, "source", spec.Progress{TopicID: "id", Time: epoch})
+		table := newTable(limits, "source", spec.WrittenRuns{TopicID: "id", Time: epoch})
 		var log []delay.Record
 		for step := range int64(120) {
 			offset := 2 * step

@@ -83,7 +83,7 @@ func policyOf(name string) spec.Missed {
 	return []spec.Missed{spec.MissedLatest, spec.MissedAll, spec.MissedNone}[name[0]%3]
 }
 
-func (m *model) progress() spec.Progress {
+func (m *model) progress() spec.WrittenRuns {
 	p, err := spec.ReadProgress(m.commit, "id")
 	require.NoError(m, err)
 	return *p
@@ -314,7 +314,7 @@ func (m *model) expected(name string, until int64) (runs []sent) {
 func TestNoRunIsSkippedOrDuplicated(t *testing.T) {
 	for seed := range testseed.Range(t, 80) {
 		m := &model{
-			T: t, rng: rand.New(rand.NewPCG(seed, 1)), now: epoch, commit: (&spec.Progress{TopicID: "id", Began: epoch, Time: epoch}).Encode(),
+			T: t, rng: rand.New(rand.NewPCG(seed, 1)), now: epoch, commit: (&spec.WrittenRuns{TopicID: "id", Began: epoch, Time: epoch}).Encode(),
 			changes: map[string][]change{}, latest: map[string]registration{}, runs: map[string][]sent{},
 			inForce: map[string]registration{}, byOperator: map[string]bool{},
 		}
@@ -383,7 +383,7 @@ func TestScheduleUsesAtMost200BytesBesidesItsDefinition(t *testing.T) {
 		return stats.HeapAlloc
 	}
 	before, payload := live(), 0
-	table := newTable(modelLimits, "source", spec.Progress{Time: epoch})
+	table := newTable(modelLimits, "source", spec.WrittenRuns{Time: epoch})
 	for i := range n {
 		d := spec.Definition{Name: "customer-" + strconv.Itoa(i), Target: "reports", Cron: fmt.Sprintf("%d 2 * * *", i%60), Value: make([]byte, 100)}
 		out := d.Record("")

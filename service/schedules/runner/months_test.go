@@ -47,7 +47,7 @@ func TestMonthsAfterDowntimeAndChanges(t *testing.T) {
 				out := d.Record("")
 				log = append(log, delay.Record{Offset: int64(i), Timestamp: c.at, Key: out.Key, Value: out.Value, Headers: out.Headers})
 			}
-			progress := spec.Progress{Time: epoch}
+			progress := spec.WrittenRuns{Time: epoch}
 			var got []string
 			for range 2 { // The second runner adds none.
 				table := tableOf(modelLimits, progress, log)
@@ -76,7 +76,7 @@ func TestMonthlyScheduleUsesAtMost400BytesBesidesItsDefinition(t *testing.T) {
 	limits.MaxCount, limits.MaxBytes = n, 1<<30
 	zones := []string{"UTC", "Europe/Berlin", "America/New_York", "Asia/Tokyo", "Australia/Sydney"}
 	before, payload := live(), 0
-	table := newTable(limits, "source", spec.Progress{Time: epoch})
+	table := newTable(limits, "source", spec.WrittenRuns{Time: epoch})
 	for i := range n {
 		d := spec.Definition{
 			Name: "customer-" + strconv.Itoa(i), Target: "billing", Value: make([]byte, 200),

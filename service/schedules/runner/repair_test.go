@@ -32,7 +32,7 @@ func logOf(records ...delay.Outgoing) (log []delay.Record) {
 	return log
 }
 
-func tableOf(limits config.Schedules, progress spec.Progress, log []delay.Record) *table {
+func tableOf(limits config.Schedules, progress spec.WrittenRuns, log []delay.Record) *table {
 	t := newTable(limits, "source", progress)
 	for i := range log {
 		_ = t.apply(&log[i], log[i].Timestamp)
@@ -56,7 +56,7 @@ func invalid(d *spec.Definition) { d.Zone = "Mars/Olympus" }
 func TestRecordsBelowAnOlderReleasesCommitAreNotRepaired(t *testing.T) {
 	log := logOf(tick("stopped", nil), tick("stopped", invalid), byOperator(tick("resumed", paused), "pause"), tick("resumed", nil))
 	for committed, want := range map[int64]counts{0: {valid: 1, paused: 1, refusedChanges: 1}, 2: {invalid: 1, paused: 1}, 4: {invalid: 1, valid: 1}} {
-		progress := spec.Progress{Time: epoch}
+		progress := spec.WrittenRuns{Time: epoch}
 		progress.Offsets = progress.OffsetsOr(committed)
 		table := tableOf(modelLimits, progress, log)
 		require.Equal(t, want, table.counts)
@@ -71,7 +71,7 @@ func TestRepairStatesTheDefinitionAsItWasWritten(t *testing.T) {
 		{Cron: "@daily", Jitter: 1500 * time.Millisecond, Start: epoch, Paused: true, Value: []byte("v"), Headers: []delay.Header{{Key: []byte("null")}}},
 	} {
 		d.Name, d.Target = "a", "t"
-		repairs := tableOf(modelLimits, spec.Progress{Time: epoch}, logOf(d.Record(""), tick("a", invalid))).repairs()
+		repairs := tableOf(modelLimits, spec.WrittenRuns{Time: epoch}, logOf(d.Record(""), tick("a", invalid))).repairs()
 		require.Len(t, repairs, 1)
 		got, _, err := new(spec.Parser).Parse(&logOf(repairs...)[0])
 		require.NoError(t, err)
@@ -82,16 +82,16 @@ func TestRepairStatesTheDefinitionAsItWasWritten(t *testing.T) {
 func TestChangeBeyondMaxBytesKeepsTheLastVersionAndItsRoom(t *testing.T) {
 	size := func(n int) func(*spec.Definition) { return func(d *spec.Definition) { d.Value = make([]byte, n) } }
 	log := logOf(tick("a", size(600)), tick("a", size(2000)), tick("b", size(600)))
-	table := tableOf(config.Schedules{MaxBytes: 1000}.WithDefaults(), spec.Progress{Time: epoch}, log)
+	table := tableOf(config.Schedules{MaxBytes: 1000}.WithDefaults(), spec.WrittenRuns{Time: epoch}, log)
 	require.Equal(t, []string{"a"}, running(table))
 	require.Len(t, table.repairs()[0].Value, 600)
 }
 
 func TestMirroredRepairAppliesAtOtherOffsets(t *testing.T) {
 	log := logOf(byOperator(tick("a", paused), "pause"), tick("a", nil))
-	repair := tableOf(modelLimits, spec.Progress{TopicID: "there", Time: epoch}, log).repairs()[0]
+	repair := tableOf(modelLimits, spec.WrittenRuns{TopicID: "there", Time: epoch}, log).repairs()[0]
 	mirrored := logOf(tick("a", nil), tick("a", nil), tick("a", nil), repair)
-	table := newTable(modelLimits, "source", spec.Progress{TopicID: "here", Time: epoch})
+	table := newTable(modelLimits, "source", spec.WrittenRuns{TopicID: "here", Time: epoch})
 	table.ledger.Watch("a")
 	for i := range mirrored {
 		require.Nil(t, table.apply(&mirrored[i], epoch))
@@ -107,7 +107,7 @@ func TestFailingRepairsAreRepeatedOneAtATime(t *testing.T) {
 			<-ctx.Done()
 			return errors.New("no answer")
 		}}}
-		p.table = tableOf(modelLimits, spec.Progress{Time: epoch}, logOf(tick("a", nil), tick("a", invalid)))
+		p.table = tableOf(modelLimits, spec.WrittenRuns{Time: epoch}, logOf(tick("a", nil), tick("a", invalid)))
 		rounds := func(d time.Duration) {
 			for range d / time.Second {
 				began := time.Now()
@@ -201,7 +201,7 @@ func TestLateRepairIsIgnoredAfterCompactionOfItsCause(t *testing.T) {
 	log := logOf(tick("a", nil), spec.Restore(&pause, "id", 5))
 	log[0].Offset, log[1].Offset = 10, 11
 
-	table := tableOf(modelLimits, spec.Progress{TopicID: "id", Time: epoch}, log)
+	table := tableOf(modelLimits, spec.WrittenRuns{TopicID: "id", Time: epoch}, log)
 
 	require.Equal(t, counts{valid: 1}, table.counts)
 	require.Len(t, table.repairs(), 1)

@@ -46,7 +46,7 @@ func (p *partition) gatherCheckpoint(ctx context.Context, e *evidence, h *histor
 		return err
 	})
 	if doubt == "" {
-		e.checkpoint = &otherCommit{Progress: copied, offset: found.Offset}
+		e.checkpoint = &otherCommit{WrittenRuns: copied, offset: found.Offset}
 	} else if ctx.Err() == nil {
 		p.log.Warn("the copy of the lost commit in the progress topic may be outdated, and is not used", zap.String("reason", doubt))
 	}
@@ -54,7 +54,7 @@ func (p *partition) gatherCheckpoint(ctx context.Context, e *evidence, h *histor
 
 // whyOutdated returns "" if the source proves that no run was written after a checkpoint. The lack of a withdrawal proves nothing:
 // a member may have run without access to the progress topic, under another group id, or as a release that writes none.
-func (s *runSearch) whyOutdated(ctx context.Context, c *progress.ScheduleCheckpoint, copied *spec.Progress) (why string, err error) {
+func (s *runSearch) whyOutdated(ctx context.Context, c *progress.ScheduleCheckpoint, copied *spec.WrittenRuns) (why string, err error) {
 	states, err := s.admin.DescribeTopics(ctx, s.source)
 	if err != nil {
 		return "", err
@@ -91,7 +91,7 @@ func (s *runSearch) whyOutdated(ctx context.Context, c *progress.ScheduleCheckpo
 
 // isUncommittedRun reports whether a source record may be a run that a runner would write again after the commit. A triggered run
 // counts, because it may have made up for one of those. An old run that a consumer has put off does not.
-func (h *history) isUncommittedRun(rec *delay.Record, commit *spec.Progress) bool {
+func (h *history) isUncommittedRun(rec *delay.Record, commit *spec.WrittenRuns) bool {
 	at, isRun := delay.ScheduleTime(rec)
 	if !isRun || delay.Find(rec.Headers, delay.HeaderDelayCarry) != nil { // The original of a copy is found, if it is later.
 		return false
@@ -105,7 +105,7 @@ func (h *history) isUncommittedRun(rec *delay.Record, commit *spec.Progress) boo
 }
 
 // noteCompaction adds a gap to a commit that is so old that compaction may have removed a version which still had runs to write.
-func (p *partition) noteCompaction(ctx context.Context, commit *spec.Progress, committed, now int64) {
+func (p *partition) noteCompaction(ctx context.Context, commit *spec.WrittenRuns, committed, now int64) {
 	compactedUpTo := now - spec.CompactionLag.Milliseconds()
 	if commit.Time >= compactedUpTo {
 		return

@@ -85,7 +85,7 @@ func TestCheckpointThatMayBeOutdatedIsNotUsed(t *testing.T) {
 		"deleted later runs": func(f *fixture) { f.runUnnoticed(); f.deleteCommit(); f.deleteRuns() },
 		"another group id":   func(f *fixture) { f.deleteCommit(); f.runAs("-b"); f.deleteCommit(); f.deleteRuns() },
 		"reset by hand":      func(f *fixture) { f.setCommit("") },
-		"mirrored commit":    func(f *fixture) { f.setCommit((&spec.Progress{TopicID: "other", Began: 1, Time: 1}).Encode()) },
+		"mirrored commit":    func(f *fixture) { f.setCommit((&spec.WrittenRuns{TopicID: "other", Began: 1, Time: 1}).Encode()) },
 		"recreated source": func(f *fixture) {
 			f.deleteCommit()
 			f.recreate("-delay", nil)

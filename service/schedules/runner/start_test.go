@@ -84,8 +84,8 @@ func (f *fixture) deleteRuns() {
 }
 
 func TestDecideStart(t *testing.T) {
-	at := func(ms int64) *spec.Progress { return &spec.Progress{Time: ms} }
-	other := &otherCommit{Progress: at(50)}
+	at := func(ms int64) *spec.WrittenRuns { return &spec.WrittenRuns{Time: ms} }
+	other := &otherCommit{WrittenRuns: at(50)}
 	for name, c := range map[string]struct {
 		evidence
 		want startAction
@@ -114,7 +114,7 @@ func TestRunsThatALostCommitLeavesOutAreReported(t *testing.T) {
 	for name, lose := range map[string]func(*fixture){
 		"expired":        (*fixture).deleteCommit,
 		"reset by hand":  func(f *fixture) { f.setCommit("") },
-		"other topic id": func(f *fixture) { f.setCommit((&spec.Progress{TopicID: "other", Began: 1, Time: 1}).Encode()) },
+		"other topic id": func(f *fixture) { f.setCommit((&spec.WrittenRuns{TopicID: "other", Began: 1, Time: 1}).Encode()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachDelivery(t, func(f *fixture) {

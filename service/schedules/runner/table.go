@@ -68,7 +68,7 @@ type entry struct {
 type table struct {
 	limits   config.Schedules
 	source   string
-	progress spec.Progress
+	progress spec.WrittenRuns
 	ledger   *spec.Ledger
 	position int64 // the offset after the last record applied
 	gaps     bool  // compaction may have removed a record below position
@@ -95,7 +95,7 @@ type table struct {
 // was refused, is also valid or paused.
 type counts struct{ valid, paused, invalid, overLimit, suspect, refusedChanges int }
 
-func newTable(limits config.Schedules, source string, progress spec.Progress) *table {
+func newTable(limits config.Schedules, source string, progress spec.WrittenRuns) *table {
 	progress.Offsets = progress.OffsetsOr(0)
 	return &table{
 		limits: limits, source: source, progress: progress,
@@ -105,7 +105,7 @@ func newTable(limits config.Schedules, source string, progress spec.Progress) *t
 }
 
 // checkpoint returns the progress to commit.
-func (t *table) checkpoint() *spec.Progress {
+func (t *table) checkpoint() *spec.WrittenRuns {
 	p := t.progress
 	p.Refusals = t.ledger.Quota.Refusals()
 	return &p

@@ -55,7 +55,7 @@ func oversizePartition(t *testing.T) (*partition, *fakeCluster) {
 		clients: &clients{limits: modelLimits, clock: &clock{local: func() time.Time { return time.UnixMilli(epoch) }}, producer: c, metrics: newMetrics()},
 		topic:   "a-schedule", source: "a-delay", rules: sources.Of("a-delay").Rules, log: zap.NewNop(), session: c,
 	}
-	p.reset(spec.Progress{Time: epoch}, 0)
+	p.reset(spec.WrittenRuns{Time: epoch}, 0)
 	for i := range oversizeRuns {
 		d := spec.Definition{Name: strconv.Itoa(i), Target: "a", Every: time.Second, Value: make([]byte, 1<<20)}
 		out := d.Record("")
