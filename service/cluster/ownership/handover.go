@@ -57,7 +57,7 @@ func (s *search) compareRules(ctx context.Context, left *leftTopic) error {
 	left.mayHandOver = !slices.ContainsFunc(group.Members, func(m kafkaadmin.GroupMember) bool {
 		theirs := setup.AnnouncedRules(m.Subscription.Announced)
 		differs := slices.ContainsFunc(safeguards, func(setting string) bool { return theirs[setting] != ours[setting] })
-		return differs || m.Subscription.Announced[claimsKey] == "" // An older release would send again when it returns.
+		return differs || m.Subscription.Announced[claimsKey] == "" // Release 1.1.0 would send again when it returns.
 	})
 	return nil
 }

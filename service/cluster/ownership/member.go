@@ -80,7 +80,7 @@ type stance uint8
 const (
 	absent      stance = iota // no member subscribes to it, although the group may have commits and members
 	waits                     // it leaves the topic alone
-	reads                     // it subscribes without a claim: by a pattern, as an older release, or as another program
+	reads                     // it subscribes without a claim: by a pattern, as release 1.1.0, or as another program
 	claims                    // it reads the topic or is about to, and starts no partition against another claim
 	rebalancing               // the brokers do not tell meanwhile
 )

@@ -93,7 +93,7 @@ func Announcement(c *config.Config) map[string]string {
 	var limits []any
 	for _, limit := range c.Targets.Limits {
 		limits = append(limits, set(limit.Topics), limit.Rate)
-		if limit.Period() != time.Second { // Omit the default period, so that the hash equals the one that 1.0.0 announces.
+		if limit.Period() != time.Second { // Omit the default period, so that the hash equals the one that 1.1.0 announces.
 			limits = append(limits, limit.Per)
 		}
 	}
@@ -114,7 +114,7 @@ func Announcement(c *config.Config) map[string]string {
 		add("sources[].integers", byteOrder(s))
 		add("sources[].max_delay", s.MaxDelay)
 		add("sources[].carry", s.CarriesAll()) // auto counts as false: members with either can share a group.
-		// 1.0.0 has another default, so its key sources[].names would differ for the same file. Commits say where the scope changes.
+		// Release 1.1.0 compares this key, not sources[].names. Commits say where the scope changes.
 		add("names", cmp.Or(s.Names, "key"))
 		add("sources[].max_lateness", s.MaxLateness)
 		add("sources[].dead_letter_topic", s.DeadLetterTopic)
