@@ -11,8 +11,11 @@ import (
 )
 
 // firstRetry is the wait after the scheduler first rejects a record's rescheduled copy. The record may be in flight, and the
-// wait lets that send finish. The wait doubles with each rejection.
-const firstRetry = 50 * time.Millisecond
+// wait lets that send finish. The wait doubles with each rejection, up to lastRetry.
+const (
+	firstRetry = 50 * time.Millisecond
+	lastRetry  = 2 * time.Second
+)
 
 // lookUp finds out which records are still pending, before a reschedule is retried. It reads the latest commit and reports a
 // Result for each record that is not. It returns a changer that uses that commit, and the pending records at their current
@@ -24,7 +27,7 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 		positions[i] = c.p.position(c.p.judgedPredecessor(e.offset))
 		rejections = max(rejections, c.rejections[e.first])
 	}
-	if rejections > 0 && !wait.Sleep(ctx, firstRetry<<(rejections-1)) {
+	if rejections > 0 && !wait.Sleep(ctx, wait.Backoff(firstRetry, lastRetry, rejections-1)) {
 		return nil, nil, context.Cause(ctx)
 	}
 	if c.owner.missing == "" {
