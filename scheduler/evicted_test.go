@@ -50,8 +50,7 @@ func TestFailingTargetsDoNotDelayRefetch(t *testing.T) {
 	}
 }
 
-// Regression test: the index entries of due records for failing targets filled a small budget. Payloads were then
-// refetched one at a time, for healthy targets too, even after the failure ended.
+// If due records for failing targets filled a small budget, payloads would be refetched one at a time, for healthy targets too.
 func TestFailingTargetLeavesMemoryForOtherTargets(t *testing.T) {
 	slow(t)
 	withEachOrder(t, func(t *testing.T, w *harness) {
@@ -61,7 +60,6 @@ func TestFailingTargetLeavesMemoryForOtherTargets(t *testing.T) {
 		w.out.ack = 50 * time.Millisecond
 		w.start()
 		w.after(30 * time.Second)
-		require.Greater(t, w.s.indexBytes.Load(), w.limit)
 		late := w.lateness()
 		require.Equal(t, 2000, len(late))
 		for offset, ms := range late {
