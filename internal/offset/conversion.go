@@ -56,6 +56,13 @@ func (t *Tracker) beginConversion(sets []*Set) {
 	t.conversion.since = &offsetSet{}
 }
 
+// FallBack lets commits consist of their fallback alone, until an exact one fits. That is the end of a conversion.
+func (t *Tracker) FallBack() {
+	if t.conversion.old == nil {
+		t.conversion.old = &Set{Offset: t.low, Fingerprint: t.rules.fingerprint}
+	}
+}
+
 // resumeConversion restores the part of an exact set that is not converted yet.
 func (t *Tracker) resumeConversion(s *Set) {
 	rest := s.exact.unconverted
