@@ -64,7 +64,7 @@ func TestCommandsSayWhatTheACLsHide(t *testing.T) {
 		{"some", "", "stages pay", 0, "pay-dlq"},
 		{"some", "", "topics plan --topic ship", 1, "describe topic ship"},
 		{"some", "", "topics plan --topic new --partitions 1 --replication 1", 1, "describe topic new"},
-		{"some", "status: {enabled: false}", "topics plan --topic pay --partitions 1 --replication 1", 0, "is left out, because access is denied"},
+		{"some", "status: {enabled: false}", "topics plan --topic pay --partitions 1 --replication 1", 1, "grant CREATE, DESCRIBE and DESCRIBE_CONFIGS on it"},
 		{"some", "", "stages ship", 1, "grant Read on topics ship-delay, ship-retry"},
 		{"some", named, "stages", 3, "grant Read on topic ship-delay"},
 		{"some", named, "pending list", 1, "grant Read on topic ship-delay"},

@@ -75,14 +75,14 @@ func TestOffsetsCommandMarksPartitionAsNotScheduledYet(t *testing.T) {
 	require.NotContains(t, r.Stdout, "orders-delay/0: ")
 }
 
-// The commit marks all records complete except those for one target.
+// The commit is from 1.1.0 without the progress topic. It marks all records complete except the later half of those for one target.
 func TestOffsetsCommandShowsLaggingTarget(t *testing.T) {
 	t.Parallel()
 	const records = 200
 	brokers := broker(t, "orders-delay")
 	c := client(t, brokers, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	tracker := offset.New(offset.Options{TopicID: topicID(t, brokers, "orders-delay")})
-	base := time.Now().Add(-time.Hour).Truncate(time.Millisecond)
+	const metadata = "ds1.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAABkAQwAZN6y1e3uZsYBALgs_vYYE3dqxgEBwxg0FQ"
+	base := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	targetOf := func(i int64) string { return []string{"slow", "fast"}[i%2] }
 	due := func(i int64) int64 { return base.UnixMilli() + i + 1000 }
 	for i := range int64(records) {
@@ -90,16 +90,8 @@ func TestOffsetsCommandShowsLaggingTarget(t *testing.T) {
 			Topic: "orders-delay", Timestamp: base.Add(time.Duration(i) * time.Millisecond),
 			Headers: []kgo.RecordHeader{{Key: "target-topic", Value: []byte(targetOf(i))}, {Key: "delay-ms", Value: []byte("1000")}},
 		}).FirstErr())
-		tracker.Read(i, due(i), offset.LaneOf(targetOf(i)), false)
 	}
-	for i := range int64(records) {
-		tracker.Due(i, due(i))
-		if targetOf(i) == "fast" || i < records/2 {
-			tracker.Complete(i, due(i))
-		}
-	}
-	e := testcommit.Predicted(t, tracker)
-	commit(t, brokers, "g", kadm.Offset{Topic: "orders-delay", Partition: 0, At: e.Offset, Metadata: e.Metadata})
+	commit(t, brokers, "g", kadm.Offset{Topic: "orders-delay", Partition: 0, At: records / 2, Metadata: metadata})
 
 	args := []string{"offsets", "show", "--brokers", brokers, "--group-id", "g"}
 	all := testcli.Parse[[]admin.PartitionOffsets](t, testcli.RequireOK(t, scheduler(t, append(args, "-o", "json")...)))

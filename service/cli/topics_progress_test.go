@@ -50,7 +50,7 @@ func TestTopicsCreateAndCheckFailIfProgressTopicCannotBeCreated(t *testing.T) {
 
 func TestTopicsCreateAndCheckNameTheACLOfAForbiddenProgressTopic(t *testing.T) {
 	t.Parallel()
-	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders"))
+	fake := testkafka.Fake(t, kfake.SeedTopics(1, "orders", progressTopic))
 	fake.Fault(kfake.Fault{Topic: progressTopic, Err: kerr.TopicAuthorizationFailed, Count: -1})
 	brokers := "--brokers=" + fake.Addrs()[0]
 	r := scheduler(t, "topics", "create", brokers, wildcardSources, "--topic=orders", "--yes")
