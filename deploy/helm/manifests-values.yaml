@@ -1,7 +1,7 @@
 # The values of the plain manifests in deploy/kubernetes.
 config:
   sources:
-    - {topics: [orders-delay]}
+    - {topics: [orders-delay], max_delay: 1830d}
     - {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}
   targets:
     allow: [orders, orders-*-redelivery]

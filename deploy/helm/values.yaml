@@ -26,7 +26,7 @@ config:
   # delivery: exactly-once
   # Required: the delay and retry topics of this installation.
   # sources:
-  #   - {topics: [orders-delay]}
+  #   - {topics: [orders-delay], max_delay: 1830d}
   #   - {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}
   # Users that a proxy such as oauth2-proxy has logged in, and their roles (docs/operate/security.md):
   # access:

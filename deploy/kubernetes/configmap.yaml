@@ -28,7 +28,8 @@ data:
     shutdown:
       drain_timeout: 20s
     sources:
-    - topics:
+    - max_delay: 1830d
+      topics:
       - orders-delay
     - retry:
         steps:

@@ -5,9 +5,9 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: delay-scheduler-topics-ce0d561c
+  name: delay-scheduler-topics-dc6a0658
   labels:
-    app.kubernetes.io/name: delay-scheduler-topics-ce0d561c
+    app.kubernetes.io/name: delay-scheduler-topics-dc6a0658
 spec:
   # About 20 minutes of attempts, for brokers that are installed at the same time.
   backoffLimit: 8

@@ -24,7 +24,7 @@ type ExportOptions struct {
 	Partitions      int32
 	PartitionsOf    map[string]int32 // overrides Partitions for one topic, or for all topics of a business topic
 	Replication     int16
-	MaxDelay        time.Duration // 0 means the source's max_delay
+	MaxDelay        time.Duration // 0 means the source's preflight.PlannedDelay
 	MaxMessageBytes int64         // that of the business topics; 0 means Kafka's default
 	AllTargets      bool          // grant ACLs on topic * if every target is allowed
 }

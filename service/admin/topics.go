@@ -30,7 +30,7 @@ type TopicsOptions struct {
 	Replication int16         // 0 means the same as the business topic
 	Groups      []string      // consumer groups that have their own redelivery topic
 	Ladder      []Rung        // further retry topics, with fixed delays
-	MaxDelay    time.Duration // 0 means the source's max_delay
+	MaxDelay    time.Duration // 0 means the source's preflight.PlannedDelay
 	// Pause asks for the state topic, which stores the paused targets. If Pause is false, PlanTopics includes that topic only if it
 	// exists or the configuration uses it.
 	Pause bool
@@ -143,13 +143,14 @@ func topicRequest(c *config.Config, o TopicsOptions) (preflight.TopicRequest, []
 
 // applySourceSettings completes a request from the configuration of its sources, and returns notes on where the two differ.
 func applySourceSettings(c *config.Config, sources *setup.Sources, r *preflight.TopicRequest) []string {
-	var longest time.Duration
+	var longest, planned time.Duration
 	for _, name := range r.Sources() {
 		src, _ := c.SourceFor(name)
 		if src.CarriesAll() {
 			r.Carried = append(r.Carried, name)
 		} else {
 			longest = max(longest, src.MaxDelay)
+			planned = max(planned, preflight.PlannedDelay(src.MaxDelay, src.CarriesAuto()))
 		}
 		if d := sources.Of(name).Rules.DeadLetter(name); !slices.Contains(r.DeadLetters, d) {
 			r.DeadLetters = append(r.DeadLetters, d)
@@ -162,8 +163,8 @@ func applySourceSettings(c *config.Config, sources *setup.Sources, r *preflight.
 			notes = append(notes, "--max-delay has no effect: with carry, the retention does not depend on the delay")
 		}
 	case r.MaxDelay == 0:
-		r.MaxDelay = longest
-	case r.MaxDelay < longest:
+		r.MaxDelay = planned
+	case r.MaxDelay < planned:
 		notes = append(notes, fmt.Sprintf("the configuration allows delays of up to %s (max_delay), but the topics are planned for %s: lower max_delay of their source to match", preflight.Long(longest), preflight.Long(r.MaxDelay)))
 	case r.MaxDelay > longest:
 		notes = append(notes, fmt.Sprintf("the topics are planned for delays of %s, but the configuration refuses those above %s (max_delay)", preflight.Long(r.MaxDelay), preflight.Long(longest)))

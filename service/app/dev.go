@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/devbroker"
 	"delay-scheduler/service/admin"
+	"delay-scheduler/service/admin/configinit"
 	"delay-scheduler/service/dev/sample"
 )
 
@@ -115,6 +116,8 @@ func (o DevOptions) Config() (*config.Config, error) {
 		}
 		if s.Retry != nil {
 			o.configureRetry(s.Retry)
+		} else if builtIn {
+			s.MaxDelay = configinit.MaxDelay
 		}
 	}
 	return c, c.Validate()

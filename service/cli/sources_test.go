@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -81,6 +82,8 @@ func TestTopicFlagAndVariableChooseWhatConfigInitDoes(t *testing.T) {
 		require.Equal(t, byFlag, shownConfig(t, flags[1:]...))
 
 		want.Sources[1].Retry = loadWithoutWarnings(t, "sources: [{topics: [a], retry: {}}]").Sources[0].Retry // The flag has no steps.
+		require.Equal(t, 1830*24*time.Hour, want.Sources[0].MaxDelay)
+		want.Sources[0].MaxDelay = 90 * 24 * time.Hour // An upgrade must not change the flag's rules.
 		require.Equal(t, want.Sources, byFlag.Sources)
 		require.Equal(t, want.Group, byFlag.Group)
 		require.Equal(t, want.Targets, byFlag.Targets)

@@ -36,7 +36,8 @@ is therefore lowered in steps: the command sets the lowest safe value, waits unt
 carried the older records, and repeats. It then sets segment.ms to match. If the scheduler does not
 follow a step within half of --margin, or you interrupt the command, it restores the retention.
 
-Otherwise the retention must cover max_delay and every pending record, plus --margin.
+Otherwise the retention must cover max_delay and every pending record, plus --margin. With carry: auto,
+max_delay counts as at most 90d.
 Nothing is lowered while the pending records or the group's members cannot be read.`,
 		Example: `  scheduler topics retention -c scheduler.yaml --topic orders-delay
   scheduler topics retention -c scheduler.yaml --topic orders-delay --to 1d`,

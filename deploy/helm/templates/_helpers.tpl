@@ -87,7 +87,7 @@ prometheus.io/scheme: {{ include "delay-scheduler.scheme" . }}
 For an existing release, keep its config.group.id, and put this line under config, in this order:
   sources: [{topics: ["*-delay"]}, {topics: ["*-retry"], retry: {}}]
 For a new one, set a config.group.id of its own, and name its topics:
-  sources: [{topics: [orders-delay]}, {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}]` -}}
+  sources: [{topics: [orders-delay], max_delay: 1830d}, {topics: [orders-retry], retry: {steps: [2s, 30s, 5m, 30m, 2h]}}]` -}}
 {{- end -}}
 {{- end }}
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"text/template"
+	"time"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
@@ -21,6 +22,9 @@ import (
 
 //go:embed scheduler.yaml.tmpl
 var fileTemplate string
+
+// MaxDelay is the max_delay of a new installation's delay topics. The built-in default is lower, so that an upgrade changes no rule.
+const MaxDelay = 1830 * 24 * time.Hour
 
 // The memory settings of a sidecar. The template says how many records they hold.
 const (
@@ -91,6 +95,7 @@ func NextSteps(o Options) string {
 type values struct {
 	GroupID          string
 	FirstTopic       string
+	MaxDelay         string
 	Brokers          []string
 	DelayTopics      []string
 	RetryTopics      []string
@@ -103,7 +108,7 @@ type values struct {
 }
 
 func (o Options) values() values {
-	v := values{GroupID: o.groupID(), FirstTopic: o.Topics[0], Brokers: o.Brokers}
+	v := values{GroupID: o.groupID(), FirstTopic: o.Topics[0], MaxDelay: preflight.Long(MaxDelay), Brokers: o.Brokers}
 	for _, topic := range o.Topics {
 		layout := delay.DefaultLayout(topic)
 		v.DelayTopics = append(v.DelayTopics, layout.Delay...)

@@ -46,7 +46,7 @@ type Facts struct {
 	Retention time.Duration
 	Segment   time.Duration // segment.ms, or 0 if not reported
 	Age       time.Duration // the age of the oldest pending record, or 0 if there is none
-	Delay     time.Duration // the longest allowed or pending delay; set only without carry
+	Delay     time.Duration // the longest planned or pending delay; set only without carry
 	// Unsafe is the reason why the retention must not be lowered now, or "". If it is set, Age and Delay are meaningless.
 	Unsafe string
 }

@@ -85,7 +85,7 @@ func (b Backlog) Age(now time.Time) (age time.Duration) {
 }
 
 // LongestDelay returns the longest time from timestamp to due time among the pending records, or
-// the source's max_delay if that is longer. It reads the whole backlog.
+// the source's preflight.PlannedDelay if that is longer. It reads the whole backlog.
 func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic string) (time.Duration, error) {
 	sources, err := setup.NewSources(c)
 	if err != nil {
@@ -97,6 +97,7 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	}
 	defer fetcher.Close()
 	src, _ := c.SourceFor(topic)
+	longest := preflight.PlannedDelay(src.MaxDelay, src.CarriesAuto())
 	source := sources.Of(topic)
 	var running errgroup.Group
 	running.SetLimit(parallelScans)
@@ -106,7 +107,7 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 		running.Go(func() error {
 			progress := newLazyProgress(source, func() (*offset.Set, error) { return loadSet(ctx, c, b.sets[id]) })
 			p := SourcePartition{Topic: topic, TopicID: b.id, ID: id, End: b.ends[id], Source: source, Commit: b.sets[id], Progress: progress}
-			risks[i] = p.Risk(ctx, fetcher.Open(topic, id, b.first[id].Offset), src.MaxDelay)
+			risks[i] = p.Risk(ctx, fetcher.Open(topic, id, b.first[id].Offset), longest)
 			if why := risks[i].Err; why != "" {
 				return fmt.Errorf("read the pending records of %s/%d: %s", topic, id, why)
 			}
@@ -116,7 +117,6 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	if err := running.Wait(); err != nil {
 		return 0, err
 	}
-	longest := src.MaxDelay
 	for _, risk := range risks {
 		// Convert with Time.Sub, which saturates; multiplying by time.Millisecond could overflow.
 		longest = max(longest, time.UnixMilli(risk.DelayMillis).Sub(time.UnixMilli(0)))

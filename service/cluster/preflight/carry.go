@@ -15,11 +15,21 @@ const (
 	// leastCarryRetention is the shortest retention.ms that passes without a warning on a source with carry: true. Pending records
 	// are appended again after half of the retention, so the scheduler may be down for an hour (minMargin) without a loss.
 	leastCarryRetention = 2 * minMargin
+	// longestPlanned is the longest delay for which the retention of a source with carry: auto is planned. Longer ones are carried.
+	longestPlanned = 90 * day
 	// carryOverhead is the most bytes that the delay-carry header adds to a record.
 	carryOverhead = 200
 	// producerLimit is the default size limit of a record in the common Kafka producers.
 	producerLimit = 1 << 20
 )
+
+// PlannedDelay returns the delay that a source's retention should cover, unless it has carry: true.
+func PlannedDelay(maxDelay time.Duration, carryAuto bool) time.Duration {
+	if carryAuto {
+		return min(maxDelay, longestPlanned)
+	}
+	return maxDelay
+}
 
 // carried checks the retention.ms, segment.ms and max.message.bytes of a source that uses carry. With carry, the scheduler appends
 // old pending records again before Kafka deletes them. kept is the topic's retention.

@@ -89,3 +89,37 @@ func TestRetentionOfNewTopicWithCarryDoesNotDependOnMaxDelay(t *testing.T) {
 	require.Equal(t, map[string]string{keyRetention: millis(14 * day)}, p.Topics[2].Fixes())
 	require.Equal(t, millis(28*day), p.Topics[3].Configs[keyRetention])
 }
+
+func TestLongMaxDelayNeedsNoLongRetentionIfAutoCarryWorks(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Source)
+		id, do string // of the warning, if any
+	}{
+		"as planned":       {change: func(*Source) {}},
+		"a yearly renewal": {change: func(s *Source) { s.Pending[0].Due = now.Add(365 * day) }},
+		"no Write ACL":     {func(s *Source) { s.Rights = healthy().Sources[0].Rights }, IDRetention, millis(1837 * day)},
+		"little is local":  {func(s *Source) { s.Configs[keyLocal] = millis(day) }, IDTiering, millis(90 * day)},
+		"carry: false":     {func(s *Source) { s.CarryAuto, s.Configs[keyRetention] = false, millis(2000*day) }, IDTiering, millis(1830 * day)},
+		"a renewal that is not carried": {func(s *Source) {
+			s.Configs[keyRetention], s.Pending[0].Due = millis(400*day), s.Pending[0].Timestamp.Add(365*day)
+		}, IDTiering, millis(365 * day)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := healthy()
+			s := &f.Sources[0]
+			s.CarryAuto, s.MaxDelay = true, 1830*day
+			s.Configs[keyRetention], s.Configs[keyTiered], s.Configs[keyLocal] = millis(97*day), "true", millis(97*day)
+			s.Rights.Operations = append(s.Rights.Operations, opWrite)
+			c.change(s)
+
+			worst := Judge(f)[0]
+
+			if c.id == "" {
+				require.Contains(t, []Severity{Pass, Unknown}, worst.Severity, worst.Found)
+				return
+			}
+			require.Equal(t, []any{c.id, Warn}, []any{worst.ID, worst.Severity})
+			require.Contains(t, worst.Do, c.do)
+		})
+	}
+}

@@ -45,9 +45,20 @@ func (j *judge) raiseRetention(s *Source) string {
 	}
 	kept, _, _ := Retention(s.Configs)
 	var age time.Duration
-	longest := s.MaxDelay
 	for _, p := range s.Pending {
 		age = max(age, min(j.Now.Sub(p.Timestamp), century))
+	}
+	want := wantedRetention(max(s.MaxDelay, s.longestPending()))
+	if s.Carry || j.protects(s) {
+		want = max(day, 2*kept)
+	}
+	// Round up to whole days, so that the advised value does not change each time the check runs.
+	return alter(s.Name, keyRetention, millis(max(want, kept, (2*age+day-1).Truncate(day))))
+}
+
+// longestPending returns the longest delay among the pending records that were read.
+func (s *Source) longestPending() (longest time.Duration) {
+	for _, p := range s.Pending {
 		if !p.Due.IsZero() {
 			longest = max(longest, min(p.Due.Sub(p.Timestamp), century))
 		}
@@ -55,12 +66,7 @@ func (j *judge) raiseRetention(s *Source) string {
 	for _, r := range s.Risks {
 		longest = max(longest, r.delay())
 	}
-	want := wantedRetention(longest)
-	if s.Carry || j.protects(s) {
-		want = max(day, 2*kept)
-	}
-	// Round up to whole days, so that the advised value does not change each time the check runs.
-	return alter(s.Name, keyRetention, millis(max(want, kept, (2*age+day-1).Truncate(day))))
+	return longest
 }
 
 // keepRecords adjusts the plan for an existing topic, so that it deletes no record sooner than the topic's current configs do.
