@@ -70,6 +70,16 @@ linters:
             - pkg: delay-scheduler/service/console
             - pkg: delay-scheduler/service/pendingapi
             - pkg: delay-scheduler/service/admin
+        service-history:
+          list-mode: lax
+          files: ["${config-path}/service/history/**", "!$test"]
+          deny:
+            - pkg: delay-scheduler/service/cli
+            - pkg: delay-scheduler/service/app
+            - pkg: delay-scheduler/service/console
+            - pkg: delay-scheduler/service/pendingapi
+            - pkg: delay-scheduler/service/admin
+            - pkg: delay-scheduler/service/dev
         service-pending:
           list-mode: lax
           files: ["${config-path}/service/pending/**", "!$test"]
@@ -80,6 +90,7 @@ linters:
             - pkg: delay-scheduler/service/pendingapi
             - pkg: delay-scheduler/service/admin
             - pkg: delay-scheduler/service/dev
+            - pkg: delay-scheduler/service/history
         service-verdict:
           list-mode: lax
           files: ["${config-path}/service/verdict/**", "!$test"]
@@ -90,6 +101,7 @@ linters:
             - pkg: delay-scheduler/service/pendingapi
             - pkg: delay-scheduler/service/admin
             - pkg: delay-scheduler/service/dev
+            - pkg: delay-scheduler/service/history
             - pkg: delay-scheduler/service/pending
         service-schedules:
           list-mode: lax

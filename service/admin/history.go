@@ -8,11 +8,11 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/service/deadletter/dlqservice"
-	"delay-scheduler/service/pending"
+	"delay-scheduler/service/history"
 )
 
 // WithIncidents calls use with the incident store of the DLQ service at server, or with the configured store if server is empty.
-func WithIncidents(ctx context.Context, c *config.Config, server string, use func(pending.Incidents) error) error {
+func WithIncidents(ctx context.Context, c *config.Config, server string, use func(history.Incidents) error) error {
 	o := DLQOptions{Server: server}
 	if server != "" {
 		own, err := OwnHealth(c)

@@ -6,12 +6,12 @@ import (
 
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/status"
-	"delay-scheduler/service/pending"
+	"delay-scheduler/service/history"
 )
 
 // historyLookups connects the history of a key to this process's incident store and its view of the group.
-func (a *App) historyLookups() pending.HistoryLookups {
-	return pending.HistoryLookups{
+func (a *App) historyLookups() history.Lookups {
+	return history.Lookups{
 		Store: a.withIncidents,
 		Group: func(ctx context.Context) *status.View {
 			view, _ := a.groupView(ctx)
@@ -20,7 +20,7 @@ func (a *App) historyLookups() pending.HistoryLookups {
 	}
 }
 
-func (a *App) withIncidents(ctx context.Context, use func(pending.Incidents) error) error {
+func (a *App) withIncidents(ctx context.Context, use func(history.Incidents) error) error {
 	if a.dlqOnly || a.config.DeadLetters.Enabled {
 		backend, err := a.dlq.Backend()
 		if err != nil {

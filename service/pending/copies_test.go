@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/pending/pendingtest"
 )
 
 // newCarryFixture returns a fixture whose source has carry enabled.
@@ -22,20 +23,7 @@ func newCarryFixture(t *testing.T, topicConfig map[string]string) *fixture {
 }
 
 // copyOf returns the copy that the scheduler would append for a produced record.
-func (f *fixture) copyOf(r *kgo.Record) *kgo.Record { return f.copyFor(r, f.id()) }
-
-func (f *fixture) copyFor(r *kgo.Record, id offset.TopicID) *kgo.Record {
-	rec := delay.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		rec.Headers = append(rec.Headers, delay.Header{Key: []byte(h.Key), Value: h.Value})
-	}
-	out := f.record(string(r.Key), string(r.Value))
-	out.Timestamp = r.Timestamp.Add(time.Minute)
-	for _, h := range delay.CopyOf(&rec, id).Headers {
-		out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
-	}
-	return out
-}
+func (f *fixture) copyOf(r *kgo.Record) *kgo.Record { return pendingtest.CopyOf(r, f.id()) }
 
 // carry appends the copies of records, and returns them.
 func (f *fixture) carry(records ...*kgo.Record) (copies []*kgo.Record) {
@@ -146,7 +134,7 @@ func TestLargestBulkCancelFindsRecordsCarriedAfterPreview(t *testing.T) {
 	f.produce(first...)
 	plan, id := f.plan(Change{Action: Cancel, All: true}), f.id()
 	for i, r := range first {
-		first[i] = f.copyFor(r, id)
+		first[i] = pendingtest.CopyOf(r, id)
 	}
 	f.produce(first...)
 
@@ -241,7 +229,7 @@ func TestTwoCopiesFromAnotherClusterAreListedAsOneHeldRecord(t *testing.T) {
 	f.produce(other)
 	mirrored := f.delayed("", "mirrored", 2*time.Hour)
 	mirrored.Timestamp = time.Now() // The mirrored copy was at offset 0 of its original log.
-	f.produce(f.copyFor(mirrored, offset.TopicID{9}), f.copyFor(mirrored, offset.TopicID{9}))
+	f.produce(pendingtest.CopyOf(mirrored, offset.TopicID{9}), pendingtest.CopyOf(mirrored, offset.TopicID{9}))
 
 	records := f.records(Filter{})
 	require.Len(t, records, 2)

@@ -20,6 +20,9 @@ import (
 
 const maxKey = 512
 
+// MaskedText is printed for a key or name that the mask hides.
+const MaskedText = "<masked>"
+
 // State is the state of a record in a source topic.
 type State string
 
@@ -146,7 +149,7 @@ func (r Record) PrintedName() string { return printed(r.Name, r.NameText, r.Name
 
 func printed(value, text string, e Encoding) string {
 	if e == EncodingMasked {
-		return "<masked>"
+		return MaskedText
 	}
 	return cmp.Or(text, value)
 }
@@ -233,4 +236,25 @@ func (s *Service) encode(b []byte, shown recordview.Shown) (string, Encoding) {
 		return strings.ToValidUTF8(text, ""), ""
 	}
 	return hex.EncodeToString([]byte(text)), EncodingHex
+}
+
+// printKey returns a record's key as listings print it.
+func (s *Service) printKey(ctx context.Context, rec *delay.Record) string {
+	if _, hidden := s.viewer().Key(ctx, rec.Key, rec.Headers); hidden {
+		return printed("", "", EncodingMasked)
+	}
+	var r Record
+	s.identify(&r, rec.Key, nil)
+	return r.PrintedKey()
+}
+
+// join is like strings.Join, but leaves out empty parts.
+func join(separator string, parts ...string) string {
+	var kept []string
+	for _, part := range parts {
+		if part != "" {
+			kept = append(kept, part)
+		}
+	}
+	return strings.Join(kept, separator)
 }

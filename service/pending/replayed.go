@@ -84,3 +84,6 @@ func isDelayedAgain(rec *delay.Record) bool {
 	}
 	return false
 }
+
+// hasFailed reports whether a record's headers show a failed attempt since it was produced or last replayed.
+func hasFailed(l *delay.Letter) bool { return l.Attempts > 0 || l.Class+l.Message != "" }

@@ -112,25 +112,6 @@ func (s *Schedules) IsEmpty() bool {
 // More counts the matches that are not in Sample.
 func (s *Schedules) More() int { return s.Matched - len(s.Sample) }
 
-// summary describes a key's schedules for the first line of its history. s may be nil.
-func (s *Schedules) summary() string {
-	switch {
-	case s != nil && s.NotChecked != "":
-		return "schedules were not checked"
-	case !s.AnyEver():
-		return ""
-	case !s.Any():
-		return "its schedule was deleted"
-	case s.Matched > 1:
-		return "has " + human.Plural(s.Matched, "schedule")
-	case !s.Sample[0].NextRun.IsZero():
-		return "has a schedule that runs next on " + s.Sample[0].NextRun.Format("2006-01-02 15:04:05 MST")
-	case s.Sample[0].State == "ended":
-		return "has a schedule that has ended"
-	}
-	return "has a schedule that is " + s.Sample[0].State
-}
-
 // CommandLine says how the user runs the scheduler's commands.
 type CommandLine struct {
 	Program string

@@ -14,24 +14,22 @@ import (
 )
 
 // newRetryFixture has a retry source.
-func newRetryFixture(t *testing.T) *historyFixture {
-	f := &historyFixture{fixture: newSourceFixture(t, testkafka.Fake(t), nil, "retry: {}, dead_letter_topic: orders-dlq"), dlq: "orders-dlq"}
-	f.b.CreateTopic(f.dlq, 1, nil)
-	return f
+func newRetryFixture(t *testing.T) *fixture {
+	return newSourceFixture(t, testkafka.Fake(t), nil, "retry: {}, dead_letter_topic: orders-dlq")
 }
 
 // retry returns a retry of the key k that is due in an hour. headers has names and values, separated by spaces.
-func (f *historyFixture) retry(headers string) *kgo.Record {
+func (f *fixture) retry(headers string) *kgo.Record {
 	return f.record("k", "v", strings.Fields("original-topic orders delay-ms 3600000 "+headers)...)
 }
 
-func TestSnoozeIsNoFailureInListingsAndHistories(t *testing.T) {
+func TestSnoozeIsNoFailureInListings(t *testing.T) {
 	f := newRetryFixture(t)
-	f.produce(spaced(
+	f.produce(
 		f.retry("retry-count 0 retry-snooze true retry-snoozes 1 target-group billing"),
 		f.retry("retry-count 1 retry-attempt 0 retry-snoozes 1 last-error-class Declined"),
 		f.retry("retry-count 1 retry-attempt 1 retry-snooze true retry-snoozes 2 last-error-class Declined"),
-	)...)
+	)
 
 	l, err := f.List(t.Context(), Query{LastErrors: true}, nil)
 	require.NoError(t, err)
@@ -40,13 +38,6 @@ func TestSnoozeIsNoFailureInListingsAndHistories(t *testing.T) {
 		got = append(got, join("; ", r.PrintedSnoozes(), r.PrintedAttempt(), r.LastError))
 	}
 	require.Equal(t, []string{"snoozed once", "snoozed once before; 1 of 5; Declined", "snoozed 2 times; 1 of 5; Declined"}, got)
-
-	h := f.expect(HistoryQuery{}, "snoozed failed snoozed waiting waiting waiting", "")
-	require.Equal(t, "billing: snoozed once", h.Events[0].Detail)
-	require.Zero(t, h.Events[0].Attempt)
-	require.Equal(t, "snoozed 2 times", h.Events[2].Detail)
-	require.Equal(t, 2, h.Events[2].Snoozes)
-	require.Equal(t, "a record (snoozed once) waits for its due time", h.Events[3].Sentence())
 }
 
 func TestReplayedRetriesAreThoseThatCameBackAndStillWait(t *testing.T) {
@@ -63,7 +54,9 @@ func TestReplayedRetriesAreThoseThatCameBackAndStillWait(t *testing.T) {
 		f.retry("retry-count 1"),
 		f.record("k", "v", strings.Fields("original-topic orders"+at+"6 delay-ms 3600000")...), // A consumer added only a delay.
 	)
-	f.completeBelow(1)
+	tracker := f.tracker(1)
+	tracker.Advance(1)
+	f.commit(tracker)
 
 	found, err := f.ReplayedRetries(t.Context(), time.UnixMilli(1790000002000))
 

@@ -5,14 +5,14 @@ import (
 
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi"
-	"delay-scheduler/service/pending"
 )
 
 func (s *Server) history(r *http.Request) (_ any, err error) {
 	q := httpapi.ParseQuery(r.URL.RawQuery)
 	now := wall.Now().UTC()
-	var query pending.HistoryQuery
+	var query history.Query
 	query.Filter, err = parseFilter(identityOf(q), now)
 	q.Add(err)
 	if since := q.Optional("since"); since != nil {

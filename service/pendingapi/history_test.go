@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"delay-scheduler/service/pending"
+	"delay-scheduler/service/history"
 )
 
 func TestHistoryIsServedOnlyToTrustedCallers(t *testing.T) {
@@ -14,11 +14,11 @@ func TestHistoryIsServedOnlyToTrustedCallers(t *testing.T) {
 	f.token = ""
 	f.produce(order("order-42", "close"), order("order-42", "close"))
 
-	h := ok[pending.Timeline](f, "GET /history?name=close&since=1h")
+	h := ok[history.Timeline](f, "GET /history?name=close&since=1h")
 	require.Equal(t, "order-42: replaced; 1 waiting", h.Key+": "+h.Summary)
 	byID := "GET /history?delay_id=" + h.Events[0].DelayID
-	require.Equal(t, h.Events, ok[pending.Timeline](f, byID).Events)
-	require.Empty(t, ok[pending.Timeline](f, "GET /history?key=other").Events)
+	require.Equal(t, h.Events, ok[history.Timeline](f, byID).Events)
+	require.Empty(t, ok[history.Timeline](f, "GET /history?key=other").Events)
 	f.refused("GET /history", http.StatusBadRequest, "request", "exactly one")
 	f.refused("GET /history?key=k&targets=orders", http.StatusBadRequest, "request", "targets")
 	f.refused("GET /history?key=k&since=then", http.StatusBadRequest, "request", "since")

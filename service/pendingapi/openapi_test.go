@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/deadletter/api"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/http/httpapi/apitest"
 	"delay-scheduler/service/pending"
@@ -37,7 +38,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"TargetState": targets.Target{}, "Pause": state.Pause{}, "PauseRequest": pauseRequest{}, "ResumeRequest": resumeRequest{},
 		"Schedule": manage.Schedule{}, "ScheduleListing": manage.Listing{}, "ScheduleDetail": manage.Overview{}, "ScheduleForm": manage.Form{},
 		"ScheduleRequest": scheduleRequest{}, "SetSchedules": applyRequest{}, "ScheduleSelection": selectionRequest{}, "SchedulePlan": manage.Plan{}, "ScheduleChange": manage.Change{},
-		"Miss": pending.Miss{}, "Seen": pending.Seen{}, "History": pending.Timeline{}, "HistoryEvent": pending.Event{}, "HistoryGap": pending.Gap{},
+		"Miss": pending.Miss{}, "Seen": pending.Seen{}, "History": history.Timeline{}, "HistoryEvent": history.Event{}, "HistoryGap": history.Gap{},
 		"DeleteSchedule": confirmedRequest{}, "TriggerSchedule": triggerRequest{},
 		"MatchingSchedules": pending.Schedules{}, "MatchingSchedule": pending.Schedule{}, "ScheduleRuns": pending.Runs{},
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},

@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/pending"
 )
 
@@ -35,7 +36,7 @@ and lists what it could not see. It changes nothing and needs no running schedul
 To prove "sent", it looks for each record's delay-id in its target, and reads up to %d MiB for that.
 "not found" and "not verified" prove nothing, and "sent" does not say that a consumer succeeded.
 
-It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends the search.`, pending.TargetBytes>>20, pending.HistoryLimit),
+It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends the search.`, history.TargetBytes>>20, history.Limit),
 		Example: `  scheduler history -c scheduler.yaml order-4711
   scheduler history -c scheduler.yaml order-4711 --since 2d --key-partition-only
   scheduler history -c scheduler.yaml --name close-4711 -o json`,
@@ -54,7 +55,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 			}
 			filter.form.Key = &args[0]
 		}
-		q := pending.HistoryQuery{KeyOrPosition: len(args) > 0}
+		q := history.Query{KeyOrPosition: len(args) > 0}
 		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
@@ -66,10 +67,10 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 		if !c.Flags().Changed("server") {
 			server = s.config.DeadLetters.Server
 		}
-		lookups := pending.HistoryLookups{Store: func(ctx context.Context, use func(pending.Incidents) error) error {
+		lookups := history.Lookups{Store: func(ctx context.Context, use func(history.Incidents) error) error {
 			return admin.WithIncidents(ctx, s.config, server, use)
 		}}
-		t, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Timeline, error) {
+		t, err := call(s, func(ctx context.Context, tell pending.Progress) (*history.Timeline, error) {
 			return s.history(ctx, q, lookups, tell)
 		})
 		if err != nil {
@@ -83,7 +84,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 	return c
 }
 
-func printTimeline(w io.Writer, t *pending.Timeline) error {
+func printTimeline(w io.Writer, t *history.Timeline) error {
 	if t.Key != "" {
 		fmt.Fprintf(w, "%s: ", terminal.Escape(t.Key))
 	}
@@ -106,7 +107,7 @@ func printTimeline(w io.Writer, t *pending.Timeline) error {
 	return printBasis(w, &t.Basis)
 }
 
-func eventRows(t *pending.Timeline) (rows [][]string) {
+func eventRows(t *history.Timeline) (rows [][]string) {
 	for _, e := range t.Events {
 		when := shortTime(e.Time, t.Basis.At)
 		if note := e.TimeNote(); note != "" {

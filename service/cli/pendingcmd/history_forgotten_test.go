@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/internal/base/wait"
-	"delay-scheduler/service/pending"
+	"delay-scheduler/service/history"
 )
 
 func TestHistoryWaitsForASlowSearchOnlyIfItHasNoEvents(t *testing.T) {
@@ -23,8 +23,8 @@ func TestHistoryWaitsForASlowSearchOnlyIfItHasNoEvents(t *testing.T) {
 		"slow search":  {events: 1, search: 5 * time.Second, took: forgottenGrace, gaps: 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			read := func(context.Context) (*pending.Timeline, error) {
-				return &pending.Timeline{Events: make([]pending.Event, tc.events)}, nil
+			read := func(context.Context) (*history.Timeline, error) {
+				return &history.Timeline{Events: make([]history.Event, tc.events)}, nil
 			}
 			find := func(ctx context.Context) []string {
 				finished := wait.Sleep(ctx, tc.search)

@@ -29,6 +29,7 @@ import (
 	"delay-scheduler/service/console/scope/scopetest"
 	"delay-scheduler/service/console/web/webtest"
 	"delay-scheduler/service/deadletter/api"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi/apitest"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pending/pendingtest"
@@ -140,7 +141,7 @@ func TestHistoryShowsTheKeysSchedule(t *testing.T) {
 	require.NotContains(t, f.text("history", "4711", "--source", "mails-delay"), "has a schedule")
 
 	for _, body := range []string{f.text("history", "paused", "-o", "json"), f.request(http.MethodGet, "/history?key=paused", nil)} {
-		pause := parse[pending.Timeline](t, body).Schedules.Sample[0].Pause
+		pause := parse[history.Timeline](t, body).Schedules.Sample[0].Pause
 		require.Equal(t, []string{"ann", "<b>OPS-7"}, []string{pause.By, pause.Reason})
 	}
 	page := f.console.Partial("history?q=paused")
@@ -176,7 +177,7 @@ func TestHistoryShowsTheDeletionsOfTheKeysSchedule(t *testing.T) {
 	f.produce("billing", "4711")
 	tombstone("4711")
 	f.produce("billing", "4711")
-	got := parse[pending.Timeline](t, f.request(http.MethodGet, "/history?key=4711", nil))
+	got := parse[history.Timeline](t, f.request(http.MethodGet, "/history?key=4711", nil))
 	require.Contains(t, got.Summary, "has a schedule that runs next")
 	require.Len(t, got.Schedules.Deletions, 2)
 	require.Equal(t, "bob", got.Schedules.Deletions[0].Change.By)

@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pending/pendingfilter"
 	"delay-scheduler/service/targets"
@@ -59,11 +60,11 @@ func (p *pages) whyOverdue(r *web.Request, d *pending.Detail) string {
 	if err != nil {
 		unknown = err.Error()
 	}
-	wait, detail := pending.WaitOfDue(targetNamed(list, d.Target), d.IsRetry(), d.Basis.Members)
+	wait, detail := history.WaitOfDue(targetNamed(list, d.Target), d.IsRetry(), d.Basis.Members)
 	switch {
 	case !r.Viewer.Trusted:
 		return publicWaits[wait]
-	case wait != pending.WaitUnknown:
+	case wait != history.WaitUnknown:
 		return "It waits " + strings.TrimSuffix(detail, ".") + "."
 	case unknown != "":
 		return "The state of its target is not known: " + unknown + "."
@@ -71,9 +72,9 @@ func (p *pages) whyOverdue(r *web.Request, d *pending.Detail) string {
 	return "" // It may have been sent since the last commit.
 }
 
-var publicWaits = map[pending.Wait]string{
-	pending.WaitPause: "Its target is paused.",
-	pending.WaitLimit: "Its target is limited.",
+var publicWaits = map[history.Wait]string{
+	history.WaitPause: "Its target is paused.",
+	history.WaitLimit: "Its target is limited.",
 }
 
 // targetNamed returns the zero Target if the list lacks the name.

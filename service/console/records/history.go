@@ -8,6 +8,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pending/pendingfilter"
 )
@@ -44,7 +45,7 @@ func (f *historyForm) by() string {
 }
 
 // parse returns the form's query, and marks the fields that are not valid.
-func (f *historyForm) parse(now time.Time) (q pending.HistoryQuery, valid bool) {
+func (f *historyForm) parse(now time.Time) (q history.Query, valid bool) {
 	form := pendingfilter.Form{Sources: f.Source.list(), KeyPartitionOnly: f.KeyPartitionOnly}
 	switch f.by() {
 	case "":
@@ -77,9 +78,9 @@ func (f *historyForm) parse(now time.Time) (q pending.HistoryQuery, valid bool) 
 }
 
 // asName returns the query that takes the text as a name. It reports false if the form says what the text is, or no name is like it.
-func (f *historyForm) asName() (pending.HistoryQuery, bool) {
+func (f *historyForm) asName() (history.Query, bool) {
 	if f.by() != "" || f.KeyPartitionOnly {
-		return pending.HistoryQuery{}, false
+		return history.Query{}, false
 	}
 	named := *f
 	named.By.Value = "name"
@@ -116,7 +117,7 @@ func (p *pages) history(r *web.Request) (web.Response, error) {
 		r.TrimKeys("q")
 	}
 	v := &historyView{
-		Form: readHistoryForm(r.Form), Limit: pending.HistoryLimit, Stopped: r.Form.Has(stoppedParameter),
+		Form: readHistoryForm(r.Form), Limit: history.Limit, Stopped: r.Form.Has(stoppedParameter),
 		Self: web.LinkQuery(historyRoute, r.Form), Stop: web.LinkQuery(historyRoute, with(r.Form, stoppedParameter, "1")),
 	}
 	q, valid := v.Form.parse(wall.Now().UTC())
@@ -135,7 +136,7 @@ func (p *pages) history(r *web.Request) (web.Response, error) {
 }
 
 // readHistory runs the form's search. If no record has the text as its key, it may be a name, as the Pending page shows it.
-func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQuery) {
+func (p *pages) readHistory(r *web.Request, v *historyView, q history.Query) {
 	found, err := p.searchHistory(r, v.Self, q)
 	byName, mayBeName := v.Form.asName()
 	if mayBeName && err == nil && foundNothing(found) {
@@ -158,12 +159,12 @@ func (p *pages) readHistory(r *web.Request, v *historyView, q pending.HistoryQue
 }
 
 // foundNothing reports whether a search saw neither a record nor a schedule, although it could read every source partition.
-func foundNothing(t *pending.Timeline) bool {
+func foundNothing(t *history.Timeline) bool {
 	return len(t.Events) == 0 && !t.Schedules.AnyEver() && !t.HasFailures()
 }
 
 // searchHistory reads a history, and publishes its progress for the given page.
-func (p *pages) searchHistory(r *web.Request, page string, q pending.HistoryQuery) (*pending.Timeline, error) {
+func (p *pages) searchHistory(r *web.Request, page string, q history.Query) (*history.Timeline, error) {
 	var last *searchProgress
 	found, err := p.service.History(r.Context(), caller(r), q, func(read, total int64) {
 		last = &searchProgress{page: page, Read: read, Total: total}

@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/console/web/webtest"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pendingapi/pendingservice"
 	"delay-scheduler/service/schedules/manage"
@@ -77,10 +78,10 @@ type halfRead struct {
 	meanwhile func()
 }
 
-func (s *halfRead) History(_ context.Context, _ pendingservice.Caller, _ pending.HistoryQuery, report pending.Progress) (*pending.Timeline, error) {
+func (s *halfRead) History(_ context.Context, _ pendingservice.Caller, _ history.Query, report pending.Progress) (*history.Timeline, error) {
 	report(5, 10)
 	s.meanwhile()
-	return &pending.Timeline{}, nil
+	return &history.Timeline{}, nil
 }
 
 func TestHistoryShowsProgressOfItsOwnSearch(t *testing.T) {
@@ -245,9 +246,9 @@ type partlyRead struct {
 	searches int
 }
 
-func (s *partlyRead) History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error) {
+func (s *partlyRead) History(context.Context, pendingservice.Caller, history.Query, pending.Progress) (*history.Timeline, error) {
 	s.searches++
-	return &pending.Timeline{Gaps: []pending.Gap{{Kind: pending.GapUnreadable}}}, nil
+	return &history.Timeline{Gaps: []history.Gap{{Kind: history.GapUnreadable}}}, nil
 }
 
 func TestIncompleteSearchForKeyDoesNotSearchNames(t *testing.T) {

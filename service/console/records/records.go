@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/console/scope"
 	"delay-scheduler/service/console/web"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/pendingapi/pendingservice"
 	"delay-scheduler/service/recordview/schemaregistry"
@@ -40,7 +41,7 @@ type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	MatchingSchedules(context.Context, pendingservice.Caller, pending.Filter) (*pending.Schedules, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
-	History(context.Context, pendingservice.Caller, pending.HistoryQuery, pending.Progress) (*pending.Timeline, error)
+	History(context.Context, pendingservice.Caller, history.Query, pending.Progress) (*history.Timeline, error)
 	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)
 	Export(context.Context, pendingservice.Caller, pending.ExportQuery, func(line any) error) error
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)
@@ -77,7 +78,7 @@ type problem struct{ Title, Text, Fix, Retry string }
 // explain describes an error of the service. retry is the URL that repeats the request.
 func explain(err error, retry string) *problem {
 	p := &problem{Title: "The request failed", Text: err.Error(), Retry: retry}
-	_, severalKeys := errors.AsType[*pending.SeveralKeysError](err)
+	_, severalKeys := errors.AsType[*history.SeveralKeysError](err)
 	switch _, invalid := errors.AsType[*pending.InvalidError](err); {
 	case severalKeys:
 		p.Title = "More than one key matches"

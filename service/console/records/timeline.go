@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 
-	"delay-scheduler/service/pending"
+	"delay-scheduler/service/history"
 )
 
 // timeline is a key's history as the page shows it.
-type timeline struct{ *pending.Timeline }
+type timeline struct{ *history.Timeline }
 
 // Next returns the waiting record that is due first, or nil.
-func (t timeline) Next() *pending.Event {
-	i := slices.IndexFunc(t.Events, func(e pending.Event) bool { return e.Kind == pending.EventWaiting })
+func (t timeline) Next() *history.Event {
+	i := slices.IndexFunc(t.Events, func(e history.Event) bool { return e.Kind == history.EventWaiting })
 	if i < 0 {
 		return nil
 	}
@@ -21,27 +21,27 @@ func (t timeline) Next() *pending.Event {
 }
 
 // Last returns the newest event, or nil.
-func (t timeline) Last() *pending.Event {
+func (t timeline) Last() *history.Event {
 	if len(t.Events) == 0 {
 		return nil
 	}
 	return &t.Events[len(t.Events)-1]
 }
 
-var gapLabels = map[pending.GapKind]string{
-	pending.GapDeleted:     "deleted offsets",
-	pending.GapCompacted:   "compacted dead letters",
-	pending.GapForbidden:   "forbidden topics",
-	pending.GapMissing:     "missing topics",
-	pending.GapUnreadable:  "unreadable partitions",
-	pending.GapTransaction: "open transactions",
-	pending.GapSources:     "other sources",
-	pending.GapPartitions:  "other partitions",
-	pending.GapWindow:      "earlier records",
-	pending.GapLimit:       "the oldest records",
-	pending.GapNoKey:       "retries",
-	pending.GapStore:       "replays and decisions",
-	pending.GapTargets:     "the state of targets",
+var gapLabels = map[history.GapKind]string{
+	history.GapDeleted:     "deleted offsets",
+	history.GapCompacted:   "compacted dead letters",
+	history.GapForbidden:   "forbidden topics",
+	history.GapMissing:     "missing topics",
+	history.GapUnreadable:  "unreadable partitions",
+	history.GapTransaction: "open transactions",
+	history.GapSources:     "other sources",
+	history.GapPartitions:  "other partitions",
+	history.GapWindow:      "earlier records",
+	history.GapLimit:       "the oldest records",
+	history.GapNoKey:       "retries",
+	history.GapStore:       "replays and decisions",
+	history.GapTargets:     "the state of targets",
 }
 
 // Caveats says in one line why the history may be incomplete. It is empty if nothing suggests that.
@@ -63,19 +63,19 @@ func (t timeline) Caveats() string {
 }
 
 // Tone returns the colour of an event. None is green, because no event proves that a consumer succeeded.
-func (timeline) Tone(e pending.Event) string {
-	if e.Verification == pending.NotVerified {
+func (timeline) Tone(e history.Event) string {
+	if e.Verification == history.NotVerified {
 		return "warn"
 	}
 	switch e.Kind {
-	case pending.EventDeadLettered:
+	case history.EventDeadLettered:
 		return "bad"
-	case pending.EventFailed, pending.EventDropped, pending.EventUnknown:
+	case history.EventFailed, history.EventDropped, history.EventUnknown:
 		return "warn"
-	case pending.EventSent, pending.EventReplayed, pending.EventSnoozed:
+	case history.EventSent, history.EventReplayed, history.EventSnoozed:
 		return "info"
-	case pending.EventWaiting:
-		if e.WaitsFor == pending.WaitTime {
+	case history.EventWaiting:
+		if e.WaitsFor == history.WaitTime {
 			return "info"
 		}
 		return "warn"

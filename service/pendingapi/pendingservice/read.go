@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending"
 )
@@ -93,11 +94,11 @@ func (s *Service) Show(ctx context.Context, c Caller, at delay.Position) (*pendi
 }
 
 // History returns the history of a key. An untrusted caller gets none, even by delay-id: it would show which records share a key.
-func (s *Service) History(ctx context.Context, c Caller, q pending.HistoryQuery, onProgress pending.Progress) (*pending.Timeline, error) {
+func (s *Service) History(ctx context.Context, c Caller, q history.Query, onProgress pending.Progress) (*history.Timeline, error) {
 	if !c.Trusted {
 		return nil, httpapi.Mark(errors.New("a history needs a token, except on loopback"), ErrUntrusted)
 	}
-	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*pending.Timeline, error) {
-		return service.History(ctx, q, s.Lookups, onProgress)
+	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*history.Timeline, error) {
+		return history.Read(ctx, service, q, s.Lookups, onProgress)
 	})
 }

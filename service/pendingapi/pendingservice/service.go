@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/recordview/contentfilter"
@@ -70,7 +71,7 @@ type Pending interface {
 	List(context.Context, pending.Query, pending.Progress) (*pending.Listing, error)
 	SearchSchedules(context.Context, pending.Filter, pending.CommandLine) *pending.Search[pending.Schedules]
 	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
-	History(context.Context, pending.HistoryQuery, pending.HistoryLookups, pending.Progress) (*pending.Timeline, error)
+	NewKeySearch() (*pending.KeySearch, error)
 	Stats(context.Context, pending.StatsQuery, pending.Progress) (*pending.Stats, error)
 	Export(context.Context, pending.ExportQuery, func(*pending.Exported) error, pending.Progress) (pending.Basis, error)
 	ReplayedRetries(ctx context.Context, since time.Time) (deadletter.WaitingRetries, error)
@@ -89,7 +90,7 @@ type Service struct {
 	// OpenPending opens the connections for one call. Tests may replace it before the first call.
 	OpenPending func(*zap.Logger) (Pending, error)
 	// Lookups serve History. Set them before the first call.
-	Lookups pending.HistoryLookups
+	Lookups history.Lookups
 
 	config *config.Config
 	log    *zap.Logger

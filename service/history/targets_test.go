@@ -1,4 +1,4 @@
-package pending
+package history
 
 import (
 	"encoding/json"
@@ -15,21 +15,21 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/recordview/mask"
+	"delay-scheduler/service/pending"
 )
 
 const targetPartitions = 3
 
 var keyPartition = delay.KeyHash([]byte("k")) % targetPartitions
 
-func newTargetFixture(t *testing.T) *historyFixture {
-	f := newHistoryFixture(t)
+func newTargetFixture(t *testing.T) *fixture {
+	f := newFixture(t)
 	f.b.CreateTopic("orders", targetPartitions, nil)
 	return f
 }
 
 // forwarded returns a source record as its target gets it.
-func (f *historyFixture) forwarded(source *kgo.Record, partition int32) *kgo.Record {
+func (f *fixture) forwarded(source *kgo.Record, partition int32) *kgo.Record {
 	r := f.record("k", "only in the target", delay.HeaderDelayID, f.byID(source).Filter.ID.String())
 	r.Topic = "orders"
 	r.Partition = partition
@@ -37,7 +37,7 @@ func (f *historyFixture) forwarded(source *kgo.Record, partition int32) *kgo.Rec
 }
 
 // fillTarget appends n foreign records of 1 kB to each partition.
-func (f *historyFixture) fillTarget(n int, age time.Duration) {
+func (f *fixture) fillTarget(n int, age time.Duration) {
 	var records []*kgo.Record
 	for i := range int32(n * targetPartitions) {
 		records = append(records, &kgo.Record{Topic: "orders", Partition: i % targetPartitions, Value: make([]byte, 1000), Timestamp: time.Now().Add(-age)})
@@ -46,7 +46,7 @@ func (f *historyFixture) fillTarget(n int, age time.Duration) {
 }
 
 // expireBeforeOlder deletes a recent record of the target, and leaves one with an older timestamp.
-func (f *historyFixture) expireBeforeOlder() {
+func (f *fixture) expireBeforeOlder() {
 	f.fillTarget(1, 0)
 	f.fillTarget(1, time.Hour)
 	testkafka.DeleteRecords(f.t, f.b, "orders", 1)
@@ -54,60 +54,60 @@ func (f *historyFixture) expireBeforeOlder() {
 
 func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 	for name, c := range map[string]struct {
-		prepare      func(f *historyFixture, sent *kgo.Record)
+		prepare      func(f *fixture, sent *kgo.Record)
 		kind         string
 		verification Verification
 		says         string
 	}{
-		"dropped or skipped": {func(*historyFixture, *kgo.Record) {}, "unknown", Missed, "not found in orders"},
-		"skipped, in a long topic whose older records have expired": {func(f *historyFixture, _ *kgo.Record) {
+		"dropped or skipped": {func(*fixture, *kgo.Record) {}, "unknown", Missed, "not found in orders"},
+		"skipped, in a long topic whose older records have expired": {func(f *fixture, _ *kgo.Record) {
 			f.fillTarget(1000, time.Hour)
 			testkafka.DeleteRecords(f.t, f.b, "orders", 10)
 			testkafka.SetTopicConfig(f.t, f.b, "orders", "message.timestamp.type", "LogAppendTime")
 		}, "unknown", Missed, "not found in orders"},
-		"expired before a record with an older event time": {func(f *historyFixture, _ *kgo.Record) {
+		"expired before a record with an older event time": {func(f *fixture, _ *kgo.Record) {
 			f.expireBeforeOlder()
 		}, "unknown", NotVerified, "Kafka has deleted orders/0 below 1"},
-		"aborted": {func(f *historyFixture, sent *kgo.Record) {
+		"aborted": {func(f *fixture, sent *kgo.Record) {
 			w := testkafka.NewTxnWriter(f.t, f.b, "orders")
 			w.Begin()
 			require.NoError(f.t, w.Client.ProduceSync(f.t.Context(), sent).FirstErr())
 			w.End(kgo.TryAbort)
 		}, "unknown", Missed, "not found in orders"},
-		"on time, in a long topic": {func(f *historyFixture, sent *kgo.Record) {
+		"on time, in a long topic": {func(f *fixture, sent *kgo.Record) {
 			f.fillTarget(1500, time.Hour)
 			f.produce(sent)
 			f.fillTarget(1500, 0)
 		}, "sent", Found, ""},
-		"late, by another partitioner": {func(f *historyFixture, sent *kgo.Record) {
+		"late, by another partitioner": {func(f *fixture, sent *kgo.Record) {
 			f.fillTarget(300, time.Minute)
 			sent.Partition = (keyPartition + 1) % targetPartitions
 			f.produce(sent)
 		}, "sent", Found, ""},
-		"with the source's timestamp": {func(f *historyFixture, sent *kgo.Record) {
+		"with the source's timestamp": {func(f *fixture, sent *kgo.Record) {
 			sent.Timestamp = time.Now().Add(-20 * time.Minute)
 			f.produce(sent)
 			f.fillTarget(100, 19*time.Minute)
 		}, "sent", Found, ""},
-		"too long": {func(f *historyFixture, _ *kgo.Record) { f.fillTarget(1000, 0) }, "sent", NotVerified, "limit of 1 MiB"},
-		"missing":  {func(f *historyFixture, _ *kgo.Record) { f.b.DeleteTopic("orders") }, "sent", NotVerified, "orders does not exist"},
-		"compacted": {func(f *historyFixture, _ *kgo.Record) {
+		"too long": {func(f *fixture, _ *kgo.Record) { f.fillTarget(1000, 0) }, "sent", NotVerified, "limit of 1 MiB"},
+		"missing":  {func(f *fixture, _ *kgo.Record) { f.b.DeleteTopic("orders") }, "sent", NotVerified, "orders does not exist"},
+		"compacted": {func(f *fixture, _ *kgo.Record) {
 			testkafka.SetTopicConfig(f.t, f.b, "orders", "cleanup.policy", "compact")
 		}, "sent", NotVerified, "orders is compacted"},
-		"expired": {func(f *historyFixture, _ *kgo.Record) {
+		"expired": {func(f *fixture, _ *kgo.Record) {
 			f.fillTarget(2, 0)
 			testkafka.DeleteRecords(f.t, f.b, "orders", 1)
 		}, "unknown", NotVerified, "Kafka has deleted orders/0 below 1"},
-		"expired, with the broker's timestamps": {func(f *historyFixture, _ *kgo.Record) {
+		"expired, with the broker's timestamps": {func(f *fixture, _ *kgo.Record) {
 			testkafka.SetTopicConfig(f.t, f.b, "orders", "message.timestamp.type", "LogAppendTime")
 			f.fillTarget(2, 0)
 			testkafka.DeleteRecords(f.t, f.b, "orders", 1)
 		}, "sent", NotVerified, "Kafka has deleted orders/0 below 1"},
-		"forbidden": {func(f *historyFixture, sent *kgo.Record) {
+		"forbidden": {func(f *fixture, sent *kgo.Record) {
 			f.produce(sent)
 			f.b.(*testkafka.FakeCluster).Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.TopicAuthorizationFailed, Count: -1})
 		}, "sent", NotVerified, "grant Read"},
-		"behind an open transaction": {func(f *historyFixture, _ *kgo.Record) {
+		"behind an open transaction": {func(f *fixture, _ *kgo.Record) {
 			w := testkafka.NewTxnWriter(f.t, f.b, "orders")
 			w.Begin()
 			w.Write(1)
@@ -122,7 +122,7 @@ func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 			sent := f.forwarded(source, keyPartition)
 			c.prepare(f, sent)
 
-			h := f.expect(HistoryQuery{targetBytes: 1 << 20}, "scheduled "+c.kind, "")
+			h := f.expect(Query{targetBytes: 1 << 20}, "scheduled "+c.kind, "")
 
 			e := h.Events[1]
 			require.Equal(t, c.verification, e.Verification, e.Detail)
@@ -146,7 +146,7 @@ func TestHistoryFindsCopyAndRecordThatIsRefusedToday(t *testing.T) {
 	f.produce(f.forwarded(records[0], 0), f.forwarded(records[1], 1))
 	f.completeBelow(3)
 
-	text, err := json.Marshal(f.expect(HistoryQuery{}, "scheduled sent scheduled carried sent", ""))
+	text, err := json.Marshal(f.expect(Query{}, "scheduled sent scheduled carried sent", ""))
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "only in the target")
 }
@@ -157,13 +157,13 @@ func TestTargetSettlesCancelsWithProducerTimestamps(t *testing.T) {
 	records := spaced(f.timer("close", 5*time.Minute), f.timer("close", 5*time.Minute), f.record("k", "", delay.HeaderDelayCancel, "close"))
 	f.produce(records...)
 	f.completeBelow(3)
-	require.Equal(t, "cancelled", f.expect(HistoryQuery{}, "scheduled replaced scheduled cancelled", "").Summary)
+	require.Equal(t, "cancelled", f.expect(Query{}, "scheduled replaced scheduled cancelled", "").Summary)
 
 	f.produce(f.forwarded(records[1], 0))
-	f.expect(HistoryQuery{}, "scheduled replaced scheduled cancel sent", "")
+	f.expect(Query{}, "scheduled replaced scheduled cancel sent", "")
 
 	testkafka.SetTopicConfig(t, f.b, "orders", "cleanup.policy", "compact")
-	h := f.expect(HistoryQuery{}, "scheduled unknown scheduled cancel sent", "")
+	h := f.expect(Query{}, "scheduled unknown scheduled cancel sent", "")
 	require.Contains(t, h.Summary, "1 earlier not verified (orders is compacted)")
 }
 
@@ -184,12 +184,12 @@ func TestMissSettlesOnlyTimelyCancel(t *testing.T) {
 			f.produce(spaced(f.timer(c.name, c.after), f.controlOf(0))...)
 			f.completeBelow(2)
 			f.fillTarget(1, time.Hour)
-			h := f.expect(HistoryQuery{}, "scheduled "+c.kind, "")
+			h := f.expect(Query{}, "scheduled "+c.kind, "")
 			require.Equal(t, c.kind, h.Summary)
 			require.Equal(t, c.kind == "cancelled", strings.Contains(h.Events[1].Detail, "this rests on the search"), h.Events[1].Detail)
 			f.expireBeforeOlder()
 			testkafka.DeleteRecords(t, f.b, "orders", 2)
-			h, err := f.History(t.Context(), HistoryQuery{Filter: Filter{Key: []byte("k")}}, f.lookups, nil)
+			h, err := Read(t.Context(), f.service(), Query{Filter: pending.Filter{Key: []byte("k")}}, f.lookups, nil)
 			require.NoError(t, err)
 			require.Regexp(t, c.afterExpiry, h.Summary)
 		})
@@ -197,11 +197,11 @@ func TestMissSettlesOnlyTimelyCancel(t *testing.T) {
 }
 
 func TestMissInTargetWithoutOlderRecordProvesNoCancel(t *testing.T) {
-	for name, prepare := range map[string]func(*historyFixture){
-		"empty":         func(*historyFixture) {},
-		"newer records": func(f *historyFixture) { f.fillTarget(1, 0) },
-		"older records that may be new, with their source's timestamps": func(f *historyFixture) {
-			f.sources.Of(f.topic).Rules.SourceTimestamp = true
+	for name, prepare := range map[string]func(*fixture){
+		"empty":         func(*fixture) {},
+		"newer records": func(f *fixture) { f.fillTarget(1, 0) },
+		"older records that may be new, with their source's timestamps": func(f *fixture) {
+			f.config.Forward.Timestamp = "source"
 			f.fillTarget(1, time.Hour)
 		},
 	} {
@@ -212,7 +212,7 @@ func TestMissInTargetWithoutOlderRecordProvesNoCancel(t *testing.T) {
 				f.produce(spaced(f.timer(timer, 5*time.Minute), f.controlOf(0))...)
 				f.completeBelow(2)
 				prepare(f)
-				require.Equal(t, "unknown", f.expect(HistoryQuery{}, "scheduled unknown", "").Summary)
+				require.Equal(t, "unknown", f.expect(Query{}, "scheduled unknown", "").Summary)
 			})
 		}
 	}
@@ -225,7 +225,7 @@ func TestCancelOfHeldRecordDoesNotProveThatItWasNeverSent(t *testing.T) {
 	tracker.SetHold(&offset.Hold{Below: 1, Due: time.Now().UnixMilli()})
 	f.commit(tracker)
 
-	h := f.expect(HistoryQuery{}, "scheduled unknown", "")
+	h := f.expect(Query{}, "scheduled unknown", "")
 
 	require.Contains(t, h.Events[1].Detail, "it may have been delivered before")
 }
@@ -236,16 +236,16 @@ func TestTimelyCancelOfUnnamedRecordNeedsCommitAndMiss(t *testing.T) {
 	records := spaced(f.timer("", 5*time.Minute), f.controlOf(0))
 	f.produce(records...)
 	f.completeBelow(0)
-	f.expect(HistoryQuery{}, "scheduled unknown", "") // A scheduler may still send it.
+	f.expect(Query{}, "scheduled unknown", "") // A scheduler may still send it.
 
 	f.completeBelow(2)
-	f.expect(HistoryQuery{}, "scheduled cancelled", "")
+	f.expect(Query{}, "scheduled cancelled", "")
 
 	testkafka.SetTopicConfig(t, f.b, "orders", "cleanup.policy", "compact")
-	f.expect(HistoryQuery{}, "scheduled unknown", "")
+	f.expect(Query{}, "scheduled unknown", "")
 
 	f.produce(f.forwarded(records[0], 0))
-	f.expect(HistoryQuery{}, "scheduled sent", "")
+	f.expect(Query{}, "scheduled sent", "")
 }
 
 func TestHistoryTellsWhichHeldAndDroppedRecordsWereSent(t *testing.T) {
@@ -257,12 +257,12 @@ func TestHistoryTellsWhichHeldAndDroppedRecordsWereSent(t *testing.T) {
 	tracker := f.tracker(1)
 	tracker.SetHold(hold)
 	f.commit(tracker)
-	h := f.expect(HistoryQuery{}, "scheduled sent scheduled waiting waiting", "")
+	h := f.expect(Query{}, "scheduled sent scheduled waiting waiting", "")
 	require.Contains(t, h.Events[4].Detail, "not found in orders")
 
 	tracker.SetHold(hold.Decide(hold.Due))
 	f.commit(tracker)
-	h = f.expect(HistoryQuery{}, "scheduled sent scheduled dropped", "")
+	h = f.expect(Query{}, "scheduled sent scheduled dropped", "")
 	require.Contains(t, h.Events[3].Detail, "it may have been sent before")
 }
 
@@ -272,22 +272,21 @@ func TestHistoryHidesMaskedHeaders(t *testing.T) {
 		"delay-change": `{"action":"cancel","by":"secret","reason":"secret","at":"2026-01-01T00:00:00Z"}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := &historyFixture{fixture: newSourceFixture(t, testkafka.Fake(t), nil, "retry: {}, dead_letter_topic: orders-dlq"), dlq: "orders-dlq"}
-			f.b.CreateTopic(f.dlq, 1, nil)
+			f := newRetryFixture(t)
 			letter := f.record("k", "v", name, value)
 			letter.Topic = f.dlq
 			letter.Partition = 0
 			cancel := f.record("k", "", delay.HeaderDelayCancel, "other", name, value)
 			f.produce(f.timer("", time.Hour, name, value), cancel, letter)
 			shown := func() string {
-				h, err := f.History(t.Context(), HistoryQuery{Filter: Filter{Key: []byte("k")}}, f.lookups, nil)
+				h, err := Read(t.Context(), f.service(), Query{Filter: pending.Filter{Key: []byte("k")}}, f.lookups, nil)
 				require.NoError(t, err)
 				text, err := json.Marshal([]any{h, f.show(0)})
 				require.NoError(t, err)
 				return string(text)
 			}
 			require.Contains(t, shown(), "secret")
-			f.mask = mask.New([]string{name})
+			f.config.DeadLetters.Mask = []string{name}
 			require.NotContains(t, shown(), "secret")
 		})
 	}

@@ -1,4 +1,6 @@
-package pending
+// Package history tells what happened to the records of one key. It takes their states from package pending, and adds what the
+// dead-letter topics, the incident store and the targets say. It keeps no state between calls.
+package history
 
 import (
 	"fmt"
@@ -8,19 +10,20 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/human"
+	"delay-scheduler/service/pending"
 )
 
 // Timeline is the history of one record key.
 type Timeline struct {
 	// Key is in the notation that commands accept, or <masked>. It is empty if a name or delay-id led to no key.
-	Key     string   `json:"key,omitempty"`
-	Summary string   `json:"summary"`
-	Events  []Event  `json:"events"` // oldest first, and then the records that wait
-	Topics  []string `json:"topics"` // the topics of which at least one partition was read
-	Gaps    []Gap    `json:"gaps"`
-	Basis   Basis    `json:"basis"`
+	Key     string        `json:"key,omitempty"`
+	Summary string        `json:"summary"`
+	Events  []Event       `json:"events"` // oldest first, and then the records that wait
+	Topics  []string      `json:"topics"` // the topics of which at least one partition was read
+	Gaps    []Gap         `json:"gaps"`
+	Basis   pending.Basis `json:"basis"`
 	// Schedules has the recurring schedules whose name is the key. It is nil if there is no schedule topic.
-	Schedules *Schedules `json:"schedules,omitempty"`
+	Schedules *pending.Schedules `json:"schedules,omitempty"`
 }
 
 // EventKind says what happened in an Event.
@@ -278,11 +281,11 @@ func counted(n int, what string) string {
 
 // join is like strings.Join, but leaves out empty parts.
 func join(separator string, parts ...string) string {
-	var kept []string
-	for _, part := range parts {
-		if part != "" {
-			kept = append(kept, part)
-		}
-	}
-	return strings.Join(kept, separator)
+	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == "" }), separator)
+}
+
+func utc(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+func invalidf(format string, args ...any) error {
+	return &pending.InvalidError{Reason: fmt.Sprintf(format, args...)}
 }

@@ -1,6 +1,7 @@
-package pending
+package history
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +12,10 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/service/pending"
 )
 
 const (
@@ -23,6 +26,8 @@ const (
 	// lookBack is how many offsets before a time are read too, because the clocks of a topic's producers differ.
 	lookBack = 64
 	toTheEnd = math.MaxInt64
+	// reportEvery is how often the search of the targets reports how much it has read.
+	reportEvery = 100 * time.Millisecond
 )
 
 // searchStep is a part of a target, relative to where a record is expected.
@@ -57,21 +62,21 @@ type targetLog struct {
 }
 
 type targetPartition struct {
-	*Partition
+	*pending.Range
 
 	unread []kafkaio.Range // ascending
 }
 
 // targetSearch looks for the delay-ids of a key's records in their targets.
 type targetSearch struct {
-	*keySearch
+	*search
 
 	bytesLeft int64
 	reported  time.Time
 }
 
 // searchTargets sets the field delivery of each record that may have been sent.
-func (k *keySearch) searchTargets(ctx context.Context) {
+func (k *search) searchTargets(ctx context.Context) {
 	logs := map[string]*targetLog{}
 	deadline := time.Now().Add(transactionWait)
 	var all []*delivery
@@ -79,7 +84,7 @@ func (k *keySearch) searchTargets(ctx context.Context) {
 		if !k.mayBeInTarget(r) {
 			continue
 		}
-		name := r.last().route.target
+		name := r.last().Route.Target
 		if logs[name] == nil {
 			logs[name] = &targetLog{name: name, wanted: map[string]*delivery{}, starts: map[int64][]int64{}}
 			logs[name].err = k.describeTarget(ctx, logs[name], deadline)
@@ -92,7 +97,7 @@ func (k *keySearch) searchTargets(ctx context.Context) {
 		}
 		r.delivery = wanted[id]
 	}
-	s := &targetSearch{keySearch: k, bytesLeft: k.query.targetBytes, reported: time.Now()}
+	s := &targetSearch{search: k, bytesLeft: k.query.targetBytes, reported: time.Now()}
 	for _, step := range searchSteps {
 		for _, d := range all {
 			s.take(ctx, step, d)
@@ -103,24 +108,24 @@ func (k *keySearch) searchTargets(ctx context.Context) {
 	}
 }
 
-func (k *keySearch) describeTarget(ctx context.Context, t *targetLog, deadline time.Time) error {
-	states, err := k.admin.DescribeTopics(ctx, t.name)
+func (k *search) describeTarget(ctx context.Context, t *targetLog, deadline time.Time) error {
+	states, err := k.Admin.DescribeTopics(ctx, t.name)
 	if err != nil {
 		return err
 	}
 	if err := states[t.name].Err; err != nil {
 		return err
 	}
-	bounds, hidden, err := k.stableBounds(ctx, t.name, time.Until(deadline))
+	bounds, hidden, err := k.StableBounds(ctx, t.name, time.Until(deadline))
 	if err != nil {
 		return err
 	}
 	t.hidden = hidden
 	for _, n := range slices.Sorted(maps.Keys(bounds)) {
-		p := &Partition{topic: t.name, id: states[t.name].ID, number: n, bounds: bounds[n], end: bounds[n].Stable}
-		t.partitions = append(t.partitions, &targetPartition{Partition: p, unread: []kafkaio.Range{{From: p.bounds.Start, Below: p.end}}})
+		p := k.NewRange(t.name, states[t.name].ID, n, bounds[n])
+		t.partitions = append(t.partitions, &targetPartition{Range: p, unread: []kafkaio.Range{{From: p.Bounds.Start, Below: p.Bounds.Stable}}})
 	}
-	configs, _ := k.admin.AllTopicConfigs(ctx, t.name) // A miss says so if the settings are unknown.
+	configs, _ := k.Admin.AllTopicConfigs(ctx, t.name) // A miss says so if the settings are unknown.
 	t.cleanup = configs[t.name]["cleanup.policy"].Value
 	t.appendTime = configs[t.name]["message.timestamp.type"].Value == "LogAppendTime"
 	return nil
@@ -136,12 +141,12 @@ func (s *targetSearch) take(ctx context.Context, step searchStep, d *delivery) {
 		if !s.goesOn(d) || d.log.unreadOffsets() == 0 {
 			return
 		}
-		likely := d.route.partition(len(d.log.partitions))
+		likely := d.route.Partition(len(d.log.partitions))
 		for i, start := range s.startsAt(ctx, d.log, since) {
 			p := d.log.partitions[i]
-			isLikely := likely < 0 || p.number == likely
+			isLikely := likely < 0 || p.Partition == likely
 			if step.allPartitions || isLikely {
-				s.readRange(ctx, d, p, start-lookBack, start+min(step.offsets, p.end-start))
+				s.readRange(ctx, d, p, start-lookBack, start+min(step.offsets, p.Bounds.Stable-start))
 			}
 		}
 	}
@@ -152,13 +157,13 @@ func (s *targetSearch) startsAt(ctx context.Context, t *targetLog, since int64) 
 	if starts, known := t.starts[since]; known || t.err != nil {
 		return starts
 	}
-	bounds, why, err := s.admin.BoundsSince(ctx, knownTime(since), t.name)
+	bounds, why, err := s.Admin.BoundsSince(ctx, knownTime(since), t.name)
 	t.err = errors.Join(err, why[t.name])
 	if t.err != nil {
 		return nil
 	}
 	for _, p := range t.partitions {
-		t.starts[since] = append(t.starts[since], min(bounds[t.name][p.number].Start, p.end))
+		t.starts[since] = append(t.starts[since], min(bounds[t.name][p.Partition].Start, p.Bounds.Stable))
 	}
 	return t.starts[since]
 }
@@ -169,26 +174,25 @@ func (s *targetSearch) readRange(ctx context.Context, d *delivery, p *targetPart
 		if !s.goesOn(d) {
 			return
 		}
-		stream := s.reader.Recall(p.topic, p.number, p.id, []kafkaio.Range{r})
 		at := r.From
-		_, d.log.err = p.drain(ctx, stream, r.From, r.Below, func(records []delay.Record, next int64) bool {
+		d.log.err = p.Fetch(ctx, r, func(records []delay.Record, next int64) bool {
 			for i := range records {
 				d.log.examine(&records[i])
 				s.bytesLeft -= payloadBytes(&records[i])
 			}
-			s.topics[p.topic] = true
+			s.topics[p.Topic] = true
 			s.count(next-at, r.Below-next)
 			at = next
 			return s.goesOn(d)
 		})
-		p.unread = slices.Concat(p.unreadIn(0, r.From), p.unreadIn(at, p.end))
+		p.unread = slices.Concat(p.unreadIn(0, r.From), p.unreadIn(at, p.Bounds.Stable))
 	}
 }
 
 func (s *targetSearch) count(read, ahead int64) {
 	s.bytesLeft -= read * offsetBytes
 	s.finished += read
-	if s.onProgress != nil && time.Since(s.reported) >= progressEvery {
+	if s.onProgress != nil && time.Since(s.reported) >= reportEvery {
 		s.reported = time.Now()
 		s.onProgress(s.finished, s.finished+ahead)
 	}
@@ -222,10 +226,10 @@ func (p *targetPartition) unreadIn(from, below int64) (ranges []kafkaio.Range) {
 	return ranges
 }
 
-func (p *targetPartition) hasDeleted() bool { return p.bounds.Start > 0 }
+func (p *targetPartition) hasDeleted() bool { return p.Bounds.Start > 0 }
 
 func (p *targetPartition) deletedText() string {
-	return fmt.Sprintf("it may have expired: Kafka has deleted %s below %d", p, p.bounds.Start)
+	return fmt.Sprintf("it may have expired: Kafka has deleted %s below %d", p, p.Bounds.Start)
 }
 
 func (t *targetLog) unreadOffsets() (n int64) {
@@ -270,7 +274,7 @@ func (s *targetSearch) holdsOlder(ctx context.Context, d *delivery) bool {
 		return false
 	}
 	for i, start := range s.startsAt(ctx, d.log, d.possible) {
-		if start > d.log.partitions[i].bounds.Start {
+		if start > d.log.partitions[i].Bounds.Start {
 			return true
 		}
 	}
@@ -300,13 +304,112 @@ func (s *targetSearch) whyHidden(ctx context.Context, d *delivery) string {
 	for i, start := range starts {
 		p := t.partitions[i]
 		// An older record suggests that the deleted ones were older too. Only LogAppendTime proves it (see delivery.expired).
-		deletedEarlier := start > p.bounds.Start && !d.sourceTimestamp
+		deletedEarlier := start > p.Bounds.Start && !d.sourceTimestamp
 		if p.hasDeleted() && !deletedEarlier {
 			return p.deletedText()
 		}
-		if len(p.unreadIn(start, p.end)) > 0 {
+		if len(p.unreadIn(start, p.Bounds.Stable)) > 0 {
 			return fmt.Sprintf("%s is too long: the search ended at its limit of %d MiB", t.name, s.query.targetBytes>>20)
 		}
 	}
 	return ""
+}
+
+// delivery is the search for one record in its target, and its result. Times are in epoch ms.
+type delivery struct {
+	log             *targetLog
+	route           pending.Route
+	sourceTimestamp bool    // forward.timestamp is source
+	likely          []int64 // the times at which the record is if it was not late
+	possible        int64   // its earliest timestamp under this configuration
+	anySettings     int64   // its earliest timestamp under any configuration
+
+	at        delay.Position // where it was found
+	timestamp int64
+
+	// These fields describe a miss.
+	hidden  string // why the search could not cover the time of sending
+	read    string // otherwise, what was read
+	expired string // set if the target has deleted records whose timestamps do not say when they were written
+	// holdsOlder is true if the target has a record from before the time of sending. Otherwise it may have been recreated since.
+	holdsOlder bool
+}
+
+// mayBeInTarget reports whether a record is worth a search.
+func (k *search) mayBeInTarget(r *keyRecord) bool {
+	v := r.last()
+	refusedThen := v.Refused != "" && r.deadLettered
+	if !r.hasOutcome() || v.Route.Target == "" || refusedThen {
+		return false
+	}
+	return r.State == pending.StateDone || r.received || !r.NotDue
+}
+
+func (k *search) newDelivery(r *keyRecord, log *targetLog) *delivery {
+	v := r.last()
+	d := &delivery{log: log, route: v.Route, sourceTimestamp: r.in.Source.Rules.SourceTimestamp}
+	margin := (k.Config.Clock.MaxSkew + wall.Offset()).Milliseconds() // A broker may not follow the test clock.
+	d.likely = []int64{max(v.Due.UnixMilli(), v.Written)}
+	d.possible = min(r.earliestSend(), k.basis.At.UnixMilli()) - margin
+	d.anySettings = min(d.possible, v.Origin.Timestamp-margin)
+	if d.sourceTimestamp {
+		d.likely = append(d.likely, v.Origin.Timestamp)
+		d.possible = d.anySettings
+	}
+	return d
+}
+
+// earliestSend returns the time before which no version of a record can have been sent, in epoch ms.
+func (r *keyRecord) earliestSend() int64 {
+	earliest := slices.MinFunc(r.Versions, func(a, b pending.Version) int { return a.Due.Compare(b.Due) }).Due.UnixMilli()
+	if first := &r.Versions[0]; first.AppendTime {
+		return max(earliest, first.Origin.Timestamp)
+	}
+	return earliest
+}
+
+func (d *delivery) likelyTimes() []int64   { return d.likely }
+func (d *delivery) possibleTimes() []int64 { return []int64{d.possible} }
+
+// found reports whether the target has the record. d may be nil.
+func (d *delivery) found() bool { return d != nil && !d.at.IsZero() }
+
+// missed reports whether the record is not where this configuration would have put it. d may be nil.
+func (d *delivery) missed() bool { return d != nil && d.read != "" }
+
+// mayHaveExpired reports whether a record that was not found may be among the target's deleted ones, whenever it was sent.
+// d may be nil.
+func (d *delivery) mayHaveExpired() bool { return d != nil && d.expired != "" }
+
+// qualify adds the result of a search without a hit to an event. d may be nil.
+func (d *delivery) qualify(e Event) Event {
+	if d == nil || d.found() {
+		return e
+	}
+	e.unverified = cmp.Or(d.hidden, d.expired)
+	if e.unverified == "" {
+		return d.withMiss(e)
+	}
+	e.Verification = NotVerified
+	e.Detail = join("; ", e.Detail, "not verified: "+e.unverified)
+	return e
+}
+
+func (d *delivery) withMiss(e Event) Event {
+	e.Verification = Missed
+	e.Target = d.log.name
+	e.Detail = join("; ", e.Detail, "not found in "+d.log.name+" ("+d.read+")")
+	return e
+}
+
+// cancelExplainsMiss reports whether a record was cancelled or replaced before its due time, and the target proves
+// that it never arrived.
+// A record without a name is still sent if it is read before its cancel. So it must also be complete, and the target must be
+// unable to have expired it.
+func (r *keyRecord) cancelExplainsMiss() bool {
+	if r.Ender.Position.IsZero() || !r.delivery.missed() || !r.delivery.holdsOlder {
+		return false
+	}
+	neverArrived := r.Complete && !r.delivery.mayHaveExpired()
+	return r.Ender.Timely && (r.Named || neverArrived)
 }

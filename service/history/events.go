@@ -1,4 +1,4 @@
-package pending
+package history
 
 import (
 	"cmp"
@@ -9,18 +9,20 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/safejson"
+	groupstatus "delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/targets"
 )
 
 // events turns what was read into the sorted events of the history.
-func (k *keySearch) events(ctx context.Context) []Event {
+func (k *search) events(ctx context.Context) []Event {
 	states := sync.OnceValue(func() map[string]targets.Target { return k.readTargets(ctx) })
 	events := k.replaysInHeaders()
 	lastOrder := map[*keyRecord]int64{}
 	for _, r := range k.records {
 		own := inSequence(append(k.writes(r), k.outcomes(r, states)...))
-		lastOrder[r] = own[len(r.versions)-1].order
+		lastOrder[r] = own[len(r.Versions)-1].order
 		events = append(events, own...)
 	}
 	for _, l := range k.letters {
@@ -35,9 +37,17 @@ func (k *keySearch) events(ctx context.Context) []Event {
 	}
 	events = slices.DeleteFunc(events, func(e Event) bool { return e.Kind == EventCancel && worked[e.Position] })
 	slices.SortStableFunc(events, func(a, b Event) int {
-		return cmp.Or(cmp.Compare(one(a.Kind == EventWaiting), one(b.Kind == EventWaiting)), cmp.Compare(a.order, b.order))
+		return cmp.Or(cmp.Compare(a.part(), b.part()), cmp.Compare(a.order, b.order))
 	})
 	return events
+}
+
+// part sorts the records that wait after all that has happened.
+func (e Event) part() int {
+	if e.Kind == EventWaiting {
+		return 1
+	}
+	return 0
 }
 
 // inSequence sets the sort keys of events that follow from each other, so that clocks that disagree cannot swap them.
@@ -59,28 +69,28 @@ func knownTime(ms int64) time.Time {
 }
 
 // writes returns an event for each version of a record.
-func (k *keySearch) writes(r *keyRecord) (events []Event) {
-	for i := range r.versions {
-		v := &r.versions[i]
-		e := Event{Time: knownTime(v.written), Position: v.Position, DelayID: v.DelayID}
+func (k *search) writes(r *keyRecord) (events []Event) {
+	for i := range r.Versions {
+		v := &r.Versions[i]
+		e := Event{Time: knownTime(v.Written), Position: v.Position, DelayID: v.DelayID}
 		switch {
-		case r.status.state == StateIgnored:
+		case r.State == pending.StateIgnored:
 			e.Kind = EventIgnored
-			e.Detail = r.status.detail
-		case r.entry.is(isCancel | isControl):
+			e.Detail = r.Detail
+		case r.isCommand():
 			e.Kind = EventCancel
 			e.Detail = join(": ", v.PrintedName(), "it is not known to have ended a record of this key")
-			e.addOperator(v.change.By, v.change.Reason)
-		case v.changesDue:
+			e.addOperator(v.Change.By, v.Change.Reason)
+		case v.ChangesDue:
 			e.Kind = EventRescheduled
 			e.Detail = v.PrintedName()
 			e.Due = v.Due
-			e.addOperator(v.change.By, v.change.Reason)
+			e.addOperator(v.Change.By, v.Change.Reason)
 		case i > 0:
 			e.Kind = EventCarried
 			e.Detail = join(": ", v.PrintedName(), "copied to outlive the retention")
 		default:
-			k.describeRequest(&e, v)
+			k.describeRequest(&e, v, r.in.Source.Rules.Retry)
 		}
 		events = append(events, e)
 	}
@@ -88,21 +98,20 @@ func (k *keySearch) writes(r *keyRecord) (events []Event) {
 }
 
 // describeRequest fills in the event of the first version of a record that was seen.
-func (k *keySearch) describeRequest(e *Event, v *version) {
+func (k *search) describeRequest(e *Event, v *pending.Version, isRetry bool) {
 	e.Kind = EventScheduled
-	e.Time = knownTime(v.origin.Timestamp)
+	e.Time = knownTime(v.Origin.Timestamp)
 	e.Attempt = v.Attempt
 	e.Detail = v.PrintedName()
 	e.Snoozes = v.Snoozes
-	isReplay := v.failure.Replays > 0 && !hasFailed(&v.failure)
 	switch {
 	case v.Snoozed: // Any error in its headers is that of an earlier failure.
 		e.Kind = EventSnoozed
-		e.Detail = join("; ", e.Detail, join(": ", k.masked(delay.HeaderTargetGroup, v.failure.TargetGroup), v.PrintedSnoozes()))
-	case k.sources.Of(v.Position.Topic).Rules.Retry && !isReplay:
+		e.Detail = join("; ", e.Detail, join(": ", k.Cause(&delay.Letter{TargetGroup: v.Failure.TargetGroup}), v.PrintedSnoozes()))
+	case isRetry && !v.IsReplay:
 		e.Kind = EventFailed
-		e.Detail = join("; ", e.Detail, k.cause(&delay.Letter{TargetGroup: v.failure.TargetGroup, Class: v.failure.Class, Message: v.failure.Message}))
-	case v.isRun && !isReplay:
+		e.Detail = join("; ", e.Detail, k.Cause(&delay.Letter{TargetGroup: v.Failure.TargetGroup, Class: v.Failure.Class, Message: v.Failure.Message}))
+	case v.IsRun && !v.IsReplay:
 		e.Kind = EventRun
 	}
 	if v.Refused != "" {
@@ -114,13 +123,10 @@ func (k *keySearch) describeRequest(e *Event, v *version) {
 	if e.Kind != EventFailed && e.Kind != EventSnoozed && e.Target != "" {
 		e.Detail = join(", ", e.Detail, "for "+e.Target)
 	}
-	if v.verdict != noCopy {
+	if v.IsCopy {
 		e.Detail = join("; ", e.Detail, "as a later copy has it")
 	}
 }
-
-// hasFailed reports whether a record's headers show a failed attempt since it was produced or last replayed.
-func hasFailed(l *delay.Letter) bool { return l.Attempts > 0 || l.Class+l.Message != "" }
 
 func (e *Event) addOperator(by, reason string) {
 	if by != "" {
@@ -131,17 +137,17 @@ func (e *Event) addOperator(by, reason string) {
 }
 
 // outcomes returns what became of a record, except for the dead letters that have events of their own.
-func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Target) []Event {
+func (k *search) outcomes(r *keyRecord, states func() map[string]targets.Target) []Event {
 	if !r.hasOutcome() {
 		return nil
 	}
 	proven := k.provenOutcomes(r)
-	switch state := r.status.state; {
-	case state == StateHeld:
+	switch state := r.State; {
+	case state == pending.StateHeld:
 		return append(proven, r.delivery.qualify(k.waiting(r, states)))
 	case r.provenSent() || r.deadLettered:
 		return proven
-	case state == StatePending:
+	case state == pending.StatePending:
 		return []Event{k.waiting(r, states)}
 	case r.cancelledInTime():
 		return []Event{r.cancellation()}
@@ -156,21 +162,21 @@ func (k *keySearch) outcomes(r *keyRecord, states func() map[string]targets.Targ
 // cancelledInTime reports whether the source and the commit prove a cancel or replacement. They do not for one with another key,
 // whose effect depended on the setting names at that time.
 func (r *keyRecord) cancelledInTime() bool {
-	collides := r.ender.otherKey && !r.ender.control
-	return !r.status.endedBy.IsZero() && !r.status.inDoubt && !r.status.heldBefore && !collides
+	collides := r.Ender.OtherKey && !r.Ender.Control
+	return !r.Ender.Position.IsZero() && !r.InDoubt && !collides
 }
 
 // unprovenOutcome returns the outcome of a record that does not wait, and that no other topic has.
-func (k *keySearch) unprovenOutcome(r *keyRecord) Event {
-	inDoubt := r.status.state == StateUnknown || r.status.inDoubt || r.status.heldBefore
+func (k *search) unprovenOutcome(r *keyRecord) Event {
+	inDoubt := r.State == pending.StateUnknown || r.InDoubt
 	switch {
-	case r.entry.is(dropped):
-		return r.outcome(EventDropped, r.status.detail+"; it may have been sent before")
-	case r.status.state == StateDone:
+	case r.Dropped:
+		return r.outcome(EventDropped, r.Detail+"; it may have been sent before")
+	case r.State == pending.StateDone:
 		return k.completion(r)
 	case inDoubt:
-		e := r.outcome(EventUnknown, r.status.detail)
-		e.mayBeCancelled = !r.status.endedBy.IsZero()
+		e := r.outcome(EventUnknown, r.Detail)
+		e.mayBeCancelled = !r.Ender.Position.IsZero()
 		return e
 	}
 	return r.cancellation()
@@ -178,7 +184,7 @@ func (k *keySearch) unprovenOutcome(r *keyRecord) Event {
 
 // provenOutcomes returns what other records prove about a record, whatever the commit says. After a crash, it may be both
 // sent and dead-lettered.
-func (k *keySearch) provenOutcomes(r *keyRecord) (events []Event) {
+func (k *search) provenOutcomes(r *keyRecord) (events []Event) {
 	if r.provenSent() {
 		events = append(events, r.sent())
 	}
@@ -192,7 +198,7 @@ func (k *keySearch) provenOutcomes(r *keyRecord) (events []Event) {
 func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 	v := r.last()
 	e := Event{Kind: kind, Position: v.Position, DelayID: v.DelayID, Attempt: v.Attempt, Snoozes: v.Snoozes}
-	subject := join(", ", v.PrintedName(), v.attemptText())
+	subject := join(", ", v.PrintedName(), attemptText(v))
 	if v.Snoozed {
 		subject = cmp.Or(subject, "a record") + " (" + v.PrintedSnoozes() + ")"
 	}
@@ -207,14 +213,14 @@ func (r *keyRecord) outcome(kind EventKind, detail string) Event {
 	if kind == EventSent || kind == EventWaiting {
 		e.Time = v.Due
 		e.TimeOf = timeOfDue
-	} else if !r.status.endedBy.IsZero() {
-		e.order = r.ender.written
+	} else if !r.Ender.Position.IsZero() {
+		e.order = r.Ender.Written
 	}
 	return e
 }
 
 // attemptText returns "attempt 2 of 5" for a retry, and "" for any other record.
-func (v *version) attemptText() string {
+func attemptText(v *pending.Version) string {
 	if v.Attempt <= 0 {
 		return ""
 	}
@@ -237,15 +243,15 @@ func (r *keyRecord) sent() Event {
 }
 
 // completion returns the outcome of a record that the commit has complete, and of which no dead letter was seen.
-func (k *keySearch) completion(r *keyRecord) Event {
+func (k *search) completion(r *keyRecord) Event {
 	v := r.last()
 	dueTooLate := !v.Expires.IsZero() && v.Expires.Before(v.Due)
 	switch {
 	case v.Refused != "" || dueTooLate:
 		return r.outcome(EventUnknown, "it is complete and should have been dead-lettered, but no dead letter was seen")
-	case slices.ContainsFunc(r.versions, func(v version) bool { return v.listed }):
+	case slices.ContainsFunc(r.Versions, func(v pending.Version) bool { return v.Listed }):
 		return r.outcome(EventUnknown, "sent or cancelled: an operator cancelled an earlier offset of it, which counts only if the copy was rejected")
-	case r.entry.is(unsent) || k.notDue(r.entry, k.snap.basis.At):
+	case r.Unsent || r.NotDue:
 		return r.outcome(EventUnknown, "it is complete before its turn, as after a reset of the group's offsets")
 	}
 	var e Event
@@ -262,16 +268,16 @@ func (k *keySearch) completion(r *keyRecord) Event {
 }
 
 func (r *keyRecord) cancellation() Event {
-	e := Event{Kind: EventCancelled, Time: knownTime(r.ender.written), Position: r.status.endedBy, DelayID: r.last().DelayID, Detail: r.last().PrintedName()}
-	if r.ender.replaces {
+	e := Event{Kind: EventCancelled, Time: knownTime(r.Ender.Written), Position: r.Ender.Position, DelayID: r.last().DelayID, Detail: r.last().PrintedName()}
+	if r.Ender.Replaces {
 		e.Kind = EventReplaced
 	}
-	switch by := r.ender; {
-	case by.change.By != "":
-		e.addOperator(by.change.By, by.change.Reason)
-	case by.control:
+	switch by := r.Ender; {
+	case by.Change.By != "":
+		e.addOperator(by.Change.By, by.Change.Reason)
+	case by.Control:
 		e.Detail = join(", ", e.Detail, "by an operator")
-	case by.otherKey:
+	case by.OtherKey:
 		e.Detail = join(", ", e.Detail, "by a record with another key")
 	default:
 		e.Detail = join(", ", e.Detail, "by the producer")
@@ -280,9 +286,9 @@ func (r *keyRecord) cancellation() Event {
 }
 
 // letterEvents returns a dead letter's own event, and those that the store has about it.
-func (k *keySearch) letterEvents(l *letter) []Event {
+func (k *search) letterEvents(l *letter) []Event {
 	first := Event{Kind: EventDeadLettered, Time: knownTime(l.Died), Position: l.at, Reason: string(l.Reason)}
-	first.Detail = join("; ", first.Reason, k.cause(&l.Letter))
+	first.Detail = join("; ", first.Reason, k.Cause(&l.Letter))
 	if l.of != nil {
 		first.DelayID = l.of.last().DelayID
 		first.Detail = join(": ", l.of.last().PrintedName(), first.Detail)
@@ -313,10 +319,10 @@ func (k *keySearch) letterEvents(l *letter) []Event {
 }
 
 // replaysInHeaders returns the replays that the store did not report, but whose records came back.
-func (k *keySearch) replaysInHeaders() []Event {
+func (k *search) replaysInHeaders() []Event {
 	var all []*delay.Letter
 	for _, r := range k.records {
-		all = append(all, &r.last().failure)
+		all = append(all, &r.last().Failure)
 	}
 	stored := map[delay.Position][]deadletter.Replay{}
 	for _, l := range k.letters {
@@ -338,8 +344,116 @@ func (k *keySearch) replaysInHeaders() []Event {
 	return events
 }
 
-func (k *keySearch) ranAt(r *deadletter.Replay, at time.Time) bool {
-	skew := k.config.Clock.MaxSkew
+func (k *search) ranAt(r *deadletter.Replay, at time.Time) bool {
+	skew := k.Config.Clock.MaxSkew
 	over := !r.Ended.IsZero() && at.After(r.Ended.Add(skew))
 	return !over && !at.Before(r.Began.Add(-skew))
+}
+
+// Wait says what a pending record waits for.
+type Wait string
+
+// The values of Wait.
+const (
+	WaitTime      Wait = "time"
+	WaitHold      Wait = "hold"
+	WaitPause     Wait = "pause"
+	WaitScheduler Wait = "scheduler"
+	WaitTarget    Wait = "failing_target"
+	WaitBreaker   Wait = "circuit_breaker"
+	WaitLimit     Wait = "limit"
+	WaitUnknown   Wait = "unknown"
+)
+
+// waiting returns the event of a pending or held record.
+func (k *search) waiting(r *keyRecord, states func() map[string]targets.Target) Event {
+	v := r.last()
+	wait, detail := k.waitOf(r, states)
+	if v.Expired || v.Refused != "" {
+		detail += "; it will be dead-lettered"
+	}
+	e := r.outcome(EventWaiting, detail)
+	e.WaitsFor = wait
+	return e
+}
+
+func (k *search) waitOf(r *keyRecord, states func() map[string]targets.Target) (Wait, string) {
+	v := r.last()
+	switch {
+	case r.State == pending.StateHeld:
+		return WaitHold, "for a decision on a hold; " + r.Detail
+	case !r.Invalid && v.Due.After(k.basis.At):
+		return WaitTime, "for its due time"
+	}
+	return WaitOfDue(states()[v.Target], v.IsRetry(), k.basis.Members)
+}
+
+// WaitOfDue says what keeps a due record from its target. The text continues "it waits".
+func WaitOfDue(t targets.Target, isRetry bool, members int) (Wait, string) {
+	var reported targets.Status
+	if t.Status != nil {
+		reported = *t.Status
+	}
+	switch {
+	case t.Paused:
+		e := Event{Detail: "for " + t.Name + ", which is paused"}
+		e.addOperator(t.Pause.By, t.Pause.Reason)
+		return WaitPause, e.Detail
+	case members == 0:
+		return WaitScheduler, "for a scheduler, because none is running"
+	case reported.Failure == targets.FailureAll:
+		return WaitTarget, join(": ", "for "+t.Name+", which is failing", reported.LastError)
+	case reported.Failure == targets.FailurePartitions:
+		return WaitTarget, join(": ", "possibly for "+t.Name+", of which some partitions are failing", reported.LastError)
+	case reported.Failure == targets.FailureBreaker && isRetry:
+		return WaitBreaker, "for the open circuit breaker of " + t.Name
+	case t.Limit != "" && reported.Limited > 0:
+		return WaitLimit, "for the rate limit of " + t.Name + ", " + t.Limit
+	case t.Limit != "":
+		return WaitLimit, "possibly for the rate limit of " + t.Name + ", " + t.Limit
+	}
+	return WaitUnknown, "for no known reason; it may have been sent since the last commit"
+}
+
+// readTargets returns the targets' pauses, limits and failures, by name.
+func (k *search) readTargets(ctx context.Context) map[string]targets.Target {
+	list, err := k.listTargets(ctx)
+	if err != nil {
+		list.Note = err.Error()
+	}
+	if why := join("; ", append(list.Warnings, list.Note)...); why != "" {
+		k.addGap(GapTargets, "Some reasons for which due records wait: "+why)
+	}
+	states := map[string]targets.Target{}
+	for _, t := range list.Targets {
+		states[t.Name] = t
+	}
+	return states
+}
+
+func (k *search) listTargets(ctx context.Context) (targets.List, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	service, err := targets.NewService(k.Config, k.Log)
+	if err != nil {
+		return targets.List{}, err
+	}
+	defer service.Close()
+	if k.basis.Members == 0 {
+		return service.List(ctx)
+	}
+	return service.ListWith(ctx, k.groupView(ctx), true)
+}
+
+func (k *search) groupView(ctx context.Context) *groupstatus.View {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout/2) // Leave time to read the pauses.
+	defer cancel()
+	if k.lookups.Group != nil {
+		return k.lookups.Group(ctx)
+	}
+	view, err := groupstatus.Read(ctx, k.Config)
+	if err != nil {
+		return &groupstatus.View{Unreachable: err.Error()}
+	}
+	return view
 }

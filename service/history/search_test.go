@@ -1,10 +1,9 @@
-package pending
+package history
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,33 +18,17 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/deadletter"
-	"delay-scheduler/service/recordview/mask"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/targets"
 )
 
-// historyFixture adds a dead-letter topic with one partition. Its records have the key k.
-type historyFixture struct {
-	*fixture
-
-	dlq     string
-	lookups HistoryLookups
-}
-
-func newHistoryFixture(t *testing.T) *historyFixture {
-	t.Helper()
-	f := &historyFixture{fixture: newFixture(t, testkafka.Fake(t), nil)}
-	f.dlq = strings.TrimSuffix(f.topic, "-delay") + "-dlq"
-	f.b.CreateTopic(f.dlq, 1, nil)
-	return f
-}
-
-func (f *historyFixture) timer(name string, after time.Duration, headers ...string) *kgo.Record {
+func (f *fixture) timer(name string, after time.Duration, headers ...string) *kgo.Record {
 	r := f.delayed(name, "v", after, headers...)
 	r.Key = []byte("k")
 	return r
 }
 
-func (f *historyFixture) letterOf(source int64, at time.Time, headers ...string) *kgo.Record {
+func (f *fixture) letterOf(source int64, at time.Time, headers ...string) *kgo.Record {
 	r := f.record("k", "v", append(headers, "dlq-reason", "EXPIRED", "dlq-time", fmt.Sprint(at.UnixMilli()),
 		"original-topic", f.topic, "original-partition", "1", "original-offset", fmt.Sprint(source))...)
 	r.Topic = f.dlq
@@ -54,19 +37,19 @@ func (f *historyFixture) letterOf(source int64, at time.Time, headers ...string)
 	return r
 }
 
-func (f *historyFixture) completeBelow(at int64) {
+func (f *fixture) completeBelow(at int64) {
 	tracker := f.tracker(1)
 	tracker.Advance(at)
 	f.commit(tracker)
 }
 
 // expect checks the kinds of a history's events and gaps. Without a filter it searches for the key k.
-func (f *historyFixture) expect(q HistoryQuery, events, gaps string) *Timeline {
+func (f *fixture) expect(q Query, events, gaps string) *Timeline {
 	f.t.Helper()
-	if q.Filter.identity() == 0 {
+	if q.Filter.Key == nil && q.Filter.Name == nil && q.Filter.ID == nil {
 		q.Filter.Key = []byte("k")
 	}
-	h, err := f.History(f.t.Context(), q, f.lookups, nil)
+	h, err := Read(f.t.Context(), f.service(), q, f.lookups, nil)
 	require.NoError(f.t, err)
 	var got [2]string
 	for _, e := range h.Events {
@@ -87,12 +70,12 @@ func spaced(records ...*kgo.Record) []*kgo.Record {
 	return records
 }
 
-func (f *historyFixture) byID(r *kgo.Record) HistoryQuery {
-	return HistoryQuery{Filter: Filter{ID: &ID{First: f.at(r.Offset), Timestamp: r.Timestamp.UnixMilli()}}}
+func (f *fixture) byID(r *kgo.Record) Query {
+	return Query{Filter: pending.Filter{ID: &pending.ID{First: f.at(r.Offset), Timestamp: r.Timestamp.UnixMilli()}}}
 }
 
 func TestHistoryHasEveryRecordOfKeyWithItsOutcome(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := spaced(f.timer("", 0, "schedule-time", "1"), f.timer("", 0), f.timer("a", time.Hour), f.timer("a", time.Hour),
 		f.cancelOf("a"), f.record("k", "", delay.HeaderDelayCancel, "none"), f.delayed("other", "", 0), f.timer("b", time.Hour))
 	f.produce(records...)
@@ -103,14 +86,14 @@ func TestHistoryHasEveryRecordOfKeyWithItsOutcome(t *testing.T) {
 	f.produce(f.forwarded(records[0], 0))
 
 	const want = "run sent scheduled dead-lettered scheduled replaced scheduled cancelled cancel scheduled carried waiting"
-	h := f.expect(HistoryQuery{}, want, "store")
+	h := f.expect(Query{}, want, "store")
 	require.Equal(t, "cancelled; 1 sent earlier; 1 waiting; 1 dead-lettered earlier", h.Summary)
 	require.Equal(t, timeOfDue, h.Events[1].TimeOf)
 	require.Equal(t, "a, by a record with another key", h.Events[7].Detail)
 	require.Equal(t, WaitTime, h.Events[11].WaitsFor)
-	f.expect(HistoryQuery{Filter: byName("b")}, want, "store")
+	f.expect(Query{Filter: byName("b")}, want, "store")
 	f.expect(f.byID(records[0]), want, "store")
-	f.expect(HistoryQuery{Filter: byName("absent")}, "", "")
+	f.expect(Query{Filter: byName("absent")}, "", "")
 
 	f.deleteBefore(8)
 	for _, deleted := range []*kgo.Record{records[1], records[7]} {
@@ -119,8 +102,8 @@ func TestHistoryHasEveryRecordOfKeyWithItsOutcome(t *testing.T) {
 }
 
 func TestHistorySaysSentOnlyIfDeadLettersOfThatTimeWereRead(t *testing.T) {
-	deleteOneOfTwo := func(age time.Duration) func(*historyFixture) {
-		return func(f *historyFixture) {
+	deleteOneOfTwo := func(age time.Duration) func(*fixture) {
+		return func(f *fixture) {
 			for range 2 {
 				r := f.letterOf(9, time.Now().Add(-age))
 				r.Key = []byte("other")
@@ -130,25 +113,25 @@ func TestHistorySaysSentOnlyIfDeadLettersOfThatTimeWereRead(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		prepare       func(*historyFixture)
+		prepare       func(*fixture)
 		outcome, gaps string
 	}{
 		"deleted earlier": {deleteOneOfTwo(time.Hour), "sent", "deleted store"},
 		"deleted since":   {deleteOneOfTwo(0), "unknown", "deleted store"},
-		"missing":         {func(f *historyFixture) { f.b.DeleteTopic(f.dlq) }, "unknown", "missing store"},
-		"mirrored":        {func(f *historyFixture) { f.produce(f.letterOf(70, time.Now())) }, "unknown dead-lettered", "store"},
-		"compacted":       {func(f *historyFixture) { testkafka.SetTopicConfig(f.t, f.b, f.dlq, "cleanup.policy", "compact") }, "unknown", "compacted store"},
-		"forbidden": {func(f *historyFixture) {
+		"missing":         {func(f *fixture) { f.b.DeleteTopic(f.dlq) }, "unknown", "missing store"},
+		"mirrored":        {func(f *fixture) { f.produce(f.letterOf(70, time.Now())) }, "unknown dead-lettered", "store"},
+		"compacted":       {func(f *fixture) { testkafka.SetTopicConfig(f.t, f.b, f.dlq, "cleanup.policy", "compact") }, "unknown", "compacted store"},
+		"forbidden": {func(f *fixture) {
 			f.produce(f.letterOf(0, time.Now()))
 			f.b.(*testkafka.FakeCluster).Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: f.dlq, Err: kerr.TopicAuthorizationFailed, Count: -1})
 		}, "unknown", "forbidden store"},
-		"oversized, without its key": {func(f *historyFixture) {
+		"oversized, without its key": {func(f *fixture) {
 			r := f.letterOf(0, time.Now(), "dlq-pointer", f.at(0).String())
 			r.Key = nil
 			r.Value = nil
 			f.produce(r)
 		}, "dead-lettered", "store"},
-		"open transaction": {func(f *historyFixture) {
+		"open transaction": {func(f *fixture) {
 			w := testkafka.NewTxnWriter(f.t, f.b, f.dlq)
 			w.Begin()
 			w.Write(1)
@@ -157,11 +140,11 @@ func TestHistorySaysSentOnlyIfDeadLettersOfThatTimeWereRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newHistoryFixture(t)
+			f := newFixture(t)
 			f.produce(spaced(f.timer("", 0))...)
 			f.completeBelow(1)
 			c.prepare(f)
-			f.expect(HistoryQuery{}, "scheduled "+c.outcome, c.gaps)
+			f.expect(Query{}, "scheduled "+c.outcome, c.gaps)
 		})
 	}
 }
@@ -176,49 +159,49 @@ func TestHistoryLeadsWithUnknownIfSourceCannotBeRead(t *testing.T) {
 	} {
 		t.Run(gaps, func(t *testing.T) {
 			t.Parallel()
-			f := newHistoryFixture(t)
+			f := newFixture(t)
 			f.produce(f.timer("", time.Hour))
 			f.b.(*testkafka.FakeCluster).Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: f.topic, Err: c.err, Count: -1})
 			want := fmt.Sprintf(c.says, f.topic)
-			require.Equal(t, want, f.expect(HistoryQuery{}, "", gaps).Summary)
+			require.Equal(t, want, f.expect(Query{}, "", gaps).Summary)
 
 			f.produce(f.letterOf(9, time.Now()))
-			h := f.expect(HistoryQuery{}, "dead-lettered", gaps)
+			h := f.expect(Query{}, "dead-lettered", gaps)
 			require.Equal(t, want+"; in the rest: dead-lettered", h.Summary)
 		})
 	}
 }
 
 func TestHistoryDoesNotCallSkippedOrRacedRecordsSent(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := spaced(f.timer("", time.Hour), f.record("k", "", "delay-ms", "tomorrow?"), f.timer("late", 0), f.cancelOf("late"))
 	f.produce(records...)
 	f.completeBelow(4)
-	f.expect(HistoryQuery{}, "scheduled unknown scheduled unknown scheduled unknown", "")
+	f.expect(Query{}, "scheduled unknown scheduled unknown scheduled unknown", "")
 
 	f.produce(f.timer("", time.Hour, delay.HeaderDelayID, f.byID(records[2]).Filter.ID.String()))
-	f.expect(HistoryQuery{}, "scheduled unknown scheduled unknown scheduled sent scheduled waiting", "")
+	f.expect(Query{}, "scheduled unknown scheduled unknown scheduled sent scheduled waiting", "")
 }
 
 func TestHistoryStatesItsLimitWindowAndSkippedPartitions(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := spaced(f.timer("", 0), f.timer("", 0), f.timer("", 0), f.timer("", 0))
 	for _, r := range records {
 		f.produce(r)
 	}
 	f.completeBelow(4)
 
-	h := f.expect(HistoryQuery{limit: 2}, "scheduled sent scheduled sent", "limit")
+	h := f.expect(Query{limit: 2}, "scheduled sent scheduled sent", "limit")
 	require.Equal(t, f.at(2), h.Events[0].Position)
-	f.expect(HistoryQuery{Since: records[3].Timestamp}, "scheduled sent", "window")
-	f.expect(HistoryQuery{Filter: Filter{KeyPartitionOnly: true, Sources: []string{f.topic}}}, "", "partitions sources")
+	f.expect(Query{Since: records[3].Timestamp}, "scheduled sent", "window")
+	f.expect(Query{Filter: pending.Filter{KeyPartitionOnly: true, Sources: []string{f.topic}}}, "", "partitions sources")
 
 	f.produce(f.letterOf(3, records[3].Timestamp), f.letterOf(0, time.Now()), f.letterOf(1, time.Now()))
-	f.expect(HistoryQuery{limit: 1}, "scheduled unknown dead-lettered", "limit store")
+	f.expect(Query{limit: 1}, "scheduled unknown dead-lettered", "limit store")
 }
 
 func TestHistoryFollowsRecordWithoutKeyByItsID(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := append(spaced(f.timer("", 0), f.timer("", 0)), f.letterOf(0, time.Now()), f.letterOf(1, time.Now()))
 	for _, r := range records {
 		r.Key = nil
@@ -228,19 +211,19 @@ func TestHistoryFollowsRecordWithoutKeyByItsID(t *testing.T) {
 }
 
 func TestHistoryMasksKeysAndErrorsAndRefusesAmbiguousName(t *testing.T) {
-	f := newHistoryFixture(t)
-	f.mask = mask.New([]string{"card"})
+	f := newFixture(t)
+	f.config.DeadLetters.Mask = []string{"card"}
 	records := append(spaced(f.timer("n", 0)), f.letterOf(0, time.Now(), "dlq-detail", "card=visa"))
 	for _, r := range records {
 		r.Key = []byte(`{"card":"visa"}`)
 	}
 	f.produce(records...)
-	text, err := json.Marshal(f.expect(HistoryQuery{Filter: byName("n")}, "scheduled dead-lettered", "store"))
+	text, err := json.Marshal(f.expect(Query{Filter: byName("n")}, "scheduled dead-lettered", "store"))
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "visa")
 
 	f.produce(f.timer("n", 0))
-	_, err = f.History(t.Context(), HistoryQuery{Filter: byName("n")}, f.lookups, nil)
+	_, err = Read(t.Context(), f.service(), Query{Filter: byName("n")}, f.lookups, nil)
 	require.ErrorContains(t, err, "several keys have this name, such as <masked>, k")
 }
 
@@ -260,7 +243,7 @@ func (s *remoteStore) ReplayOf(context.Context, string) (deadletter.Replay, erro
 }
 
 func TestHistoryTakesDeletedDeadLettersAndDecisionsFromStore(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := spaced(f.timer("", 0), f.timer("", 5*time.Minute))
 	f.produce(append(records, f.letterOf(0, records[0].Timestamp))...)
 	f.completeBelow(2)
@@ -272,23 +255,23 @@ func TestHistoryTakesDeletedDeadLettersAndDecisionsFromStore(t *testing.T) {
 	}}
 	f.lookups.Store = func(_ context.Context, use func(Incidents) error) error { return use(store) }
 
-	h := f.expect(HistoryQuery{}, "scheduled dead-lettered scheduled sent replayed", "deleted")
+	h := f.expect(Query{}, "scheduled dead-lettered scheduled sent replayed", "deleted")
 	require.Equal(t, "dead-lettered, then replayed", h.Summary)
 	require.Equal(t, "by ops, OPS-1204", h.Events[4].Detail)
 	store.incident.State = deadletter.Discarded
-	require.Zero(t, f.expect(HistoryQuery{}, "scheduled dead-lettered discarded scheduled sent", "deleted").Events[2].Time)
+	require.Zero(t, f.expect(Query{}, "scheduled dead-lettered discarded scheduled sent", "deleted").Events[2].Time)
 }
 
 func TestHistoryFindsReplayInHeadersWithoutStore(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	at := time.Now().Add(-time.Minute)
 	replayed := []string{delay.HeaderReplayedFrom, f.dlq + "/0/0", delay.HeaderReplayTime, fmt.Sprint(at.UnixMilli())}
 	f.produce(f.letterOf(0, at.Add(-time.Minute)), f.letterOf(0, time.Now(), replayed...), f.letterOf(0, time.Now(), replayed...))
-	f.expect(HistoryQuery{}, "dead-lettered replayed dead-lettered dead-lettered", "store")
+	f.expect(Query{}, "dead-lettered replayed dead-lettered dead-lettered", "store")
 }
 
 func TestCancelledHistoryIsAnErrorAndNoGap(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	f.produce(f.letterOf(0, time.Now()))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -296,18 +279,18 @@ func TestCancelledHistoryIsAnErrorAndNoGap(t *testing.T) {
 		cancel()
 		return ctx.Err()
 	}
-	_, err := f.History(ctx, HistoryQuery{Filter: Filter{Key: []byte("k")}}, f.lookups, nil)
+	_, err := Read(ctx, f.service(), Query{Filter: pending.Filter{Key: []byte("k")}}, f.lookups, nil)
 	require.ErrorIs(t, err, context.Canceled)
 }
 
 func TestHistorySaysWhatDueRecordsWaitFor(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	f.produce(spaced(f.timer("", 0), f.timer("", 0))...)
 	tracker := f.tracker(1)
 	tracker.Advance(1)
 	tracker.SetHold(&offset.Hold{Below: 1, Due: offset.Everything})
 	f.commit(tracker)
-	h := f.expect(HistoryQuery{}, "scheduled scheduled waiting waiting", "")
+	h := f.expect(Query{}, "scheduled scheduled waiting waiting", "")
 	require.Equal(t, []Wait{WaitHold, WaitScheduler}, []Wait{h.Events[2].WaitsFor, h.Events[3].WaitsFor})
 
 	breaker := targets.Target{Status: &targets.Status{Failure: targets.FailureBreaker}}
@@ -327,11 +310,44 @@ func TestHistorySaysWhatDueRecordsWaitFor(t *testing.T) {
 
 // Below the committed offset, nothing says whether the copy or the cancel of its original took effect.
 func TestHistoryDoesNotCallCopySentIfItsOriginalWasCancelledLater(t *testing.T) {
-	f := newHistoryFixture(t)
+	f := newFixture(t)
 	records := spaced(f.timer("", 0))
 	f.produce(records...)
 	f.carry(records...)
 	f.produce(f.controlOf(0))
 	f.completeBelow(3)
-	f.expect(HistoryQuery{}, "scheduled carried unknown", "")
+	f.expect(Query{}, "scheduled carried unknown", "")
+}
+
+func TestSummaryNamesSendAndLaterCancel(t *testing.T) {
+	f := newTargetFixture(t)
+	cancel := func() { f.produce(f.record("k", "", delay.HeaderDelayCancel, "close")) }
+	first := spaced(f.timer("close", 0))[0]
+	f.produce(first)
+	f.produce(f.forwarded(first, 0))
+	cancel()
+	f.completeBelow(2)
+	late := f.expect(Query{}, "scheduled sent cancel", "").Summary
+
+	f.produce(f.timer("close", time.Hour))
+	cancel()
+	timely := f.expect(Query{}, "scheduled sent cancel scheduled cancelled", "").Summary
+
+	require.Equal(t, []string{"sent; 1 later cancel", "cancelled; 1 sent earlier"}, []string{late, timely})
+}
+
+func TestSnoozeIsNoFailureInHistory(t *testing.T) {
+	f := newRetryFixture(t)
+	f.produce(spaced(
+		f.retry("retry-count 0 retry-snooze true retry-snoozes 1 target-group billing"),
+		f.retry("retry-count 1 retry-attempt 0 retry-snoozes 1 last-error-class Declined"),
+		f.retry("retry-count 1 retry-attempt 1 retry-snooze true retry-snoozes 2 last-error-class Declined"),
+	)...)
+
+	h := f.expect(Query{}, "snoozed failed snoozed waiting waiting waiting", "")
+	require.Equal(t, "billing: snoozed once", h.Events[0].Detail)
+	require.Zero(t, h.Events[0].Attempt)
+	require.Equal(t, "snoozed 2 times", h.Events[2].Detail)
+	require.Equal(t, 2, h.Events[2].Snoozes)
+	require.Equal(t, "a record (snoozed once) waits for its due time", h.Events[3].Sentence())
 }
