@@ -29,6 +29,7 @@ type loopCluster struct {
 	records    []delay.Record
 	start, end int64
 	unreadable int64 // if positive, no fetch gets the records from this offset on
+	limit      int   // commit.metadata_limit, if positive
 	traces     evidence.Facts
 	progress   memoryProgress
 
@@ -89,7 +90,7 @@ func (c *loopCluster) startScheduler(t *testing.T) *scheduler.Scheduler {
 	began := time.Now().Add(-time.Hour)
 	c.sentAt = map[int64]time.Time{}
 	s, err := scheduler.New(scheduler.Options{
-		CommitInterval: time.Second, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, MetadataLimit: 4096, Lookups: c.lookups(),
+		CommitInterval: time.Second, SessionTimeout: time.Minute, RebalanceTimeout: time.Minute, MetadataLimit: cmp.Or(c.limit, 4096), Lookups: c.lookups(),
 		Source: func(string) scheduler.Source { return c.source },
 	}, scheduler.Parts{
 		Log: c, Recaller: c, Outlet: loopOutlet{c}, Budget: bucket.NewBudget(64 << 20), Progress: &c.progress,

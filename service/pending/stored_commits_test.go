@@ -94,15 +94,16 @@ func TestScanAgreesWithThePartitionLoopOnPredictedCommits(t *testing.T) {
 	}
 }
 
-// convertBelow stops a scheduler that has read only up to an offset. It reports whether the new commit lists what was read, and still
-// has old segments for the rest.
+// convertBelow stops a scheduler that has read only up to an offset. It reports whether that has left a new commit, which is not
+// exact yet.
 func (m *loopModel) convertBelow(end int64) bool {
+	before := m.progress.latest.Metadata
 	m.unreadable = end
 	m.runFor(3 * time.Second)
 	m.unreadable = 0
 	after, err := offset.Inspect(m.progress.latest.Metadata)
 	require.NoError(m.t, err)
-	return after.Progress != nil && slices.ContainsFunc(after.Segments, func(s offset.SegmentInfo) bool { return s.To > after.Progress.Position })
+	return m.progress.latest.Metadata != before && KindOf(&after) == Predicted
 }
 
 func TestScanAgreesWithThePartitionLoopDuringConversion(t *testing.T) {
@@ -118,10 +119,37 @@ func TestScanAgreesWithThePartitionLoopDuringConversion(t *testing.T) {
 				if cut%2 == 0 && cut > 0 { // Two owners in turn convert a part.
 					m.convertBelow(from + int64(cut/2))
 				}
+				if cut%3 == 1 {
+					m.changeRules()
+				}
 				mixed += int(one(m.convertBelow(end)))
 				m.requireAgreement()
 			})
 		}
 	}
 	require.Greater(t, mixed, len(all))
+}
+
+func TestScanReadsPredictedCommitThatHasMovedToProgressTopic(t *testing.T) {
+	const n = 3000
+	commit := connection.Committed{Metadata: predictedCommits(t)["half of 3000 sent"], Epoch: loopEpoch}
+	require.Greater(t, len(commit.Metadata), 512)
+	synctest.Test(t, func(t *testing.T) {
+		m := &loopModel{loopCluster: &loopCluster{source: modelSource, limit: 512}, t: t, r: rand.New(rand.NewPCG(1, 1))}
+		m.progress.latest = commit
+		m.sentWithin(time.Until(time.UnixMilli(modelBase)))
+		m.timer(15) // keeps the committed offset below the reading position
+		for range n - 1 {
+			m.timer(0)
+		}
+
+		require.True(t, m.convertBelow(n/10))
+
+		info, err := offset.Inspect(m.progress.latest.Metadata)
+		require.NoError(t, err)
+		require.True(t, info.Progress.Converting)
+		free, _ := m.scan()
+		require.InDelta(t, n*9/10/2, len(free), n/20)
+		m.requireAgreement()
+	})
 }
