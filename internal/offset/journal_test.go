@@ -1,6 +1,7 @@
 package offset
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -426,11 +427,20 @@ func FuzzProgressRecord(f *testing.F) {
 
 func FuzzPointer(f *testing.F) {
 	f.Add([]byte{0x1f, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9})
+	f.Add(someSearch.append([]byte{0, 0, 0, 0, 0, 1, 2, 3, 4}))
+	f.Add(append([]byte{0, 0, 0, 0, 0, 1, 2, 3, 4}, bytes.Repeat([]byte{0xff}, 28)...))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		seg := segment{to: 100, horizon: noKey, lanes: lanesOf(append([]byte{pointerVersion}, payload...), 0)}
 		s := new(Set)
 		if s.readPointer(&seg); s.IsExact() {
 			require.NotPanics(t, func() { New(Options{}).Restore(s) })
+			search := s.exact.search
+			require.True(t, search == CancelSearch{} || search.Through > 0 && search.Through+search.Quiet >= search.Through)
+			again := new(Set)
+			seg = s.pointerSegment(false)
+			if again.readPointer(&seg); again.IsExact() {
+				require.Equal(t, search, again.exact.search)
+			}
 		}
 	})
 }

@@ -15,6 +15,7 @@ type Placements struct {
 	Any            bool
 	Oldest, Newest int64 // timestamps, in epoch ms
 	AppendTime     bool  // a broker has set at least one of the timestamps
+	Foreign        bool  // a producer or another cluster has set at least one
 	RequestedAt    int64 // the latest time in a SearchRequest; 0: none
 
 	// divisors has, by partitioner, the greatest common divisor of hash(key) - partition over all records. The partition is
@@ -35,6 +36,7 @@ func PlacementOf(rec *delay.Record) Placements {
 		p.AppendTime = c.AppendTime
 	}
 	p.Newest = p.Oldest
+	p.Foreign = !p.AppendTime || !rec.AppendTime
 	hashes := [KnownPartitioners]uint32{
 		delay.Murmur2: uint32(delay.KeyHash(rec.Key)), delay.CRC32: crc32.ChecksumIEEE(rec.Key), delay.FNV1a: saramaHash(rec.Key),
 	}
@@ -69,6 +71,7 @@ func (p *Placements) Add(other Placements) {
 	p.Oldest = min(p.Oldest, other.Oldest)
 	p.Newest = max(p.Newest, other.Newest)
 	p.AppendTime = p.AppendTime || other.AppendTime
+	p.Foreign = p.Foreign || other.Foreign
 	p.RequestedAt = max(p.RequestedAt, other.RequestedAt)
 	for by, d := range other.divisors {
 		p.divisors[by] = gcd(d, p.divisors[by])
