@@ -8,6 +8,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testscale"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
@@ -43,7 +44,7 @@ func answerSearches(s *Scheduler, requests <-chan struct{}, takes time.Duration)
 		}
 		for _, survey := range surveys {
 			if survey.Ready {
-				survey.Searched()
+				survey.Searched(offset.CancelSearch{Through: survey.At})
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestWaitForTheSearchLosesAndRepeatsNothing(t *testing.T) {
 				w.start()
 				for range 8 {
 					w.after(time.Duration(r.IntN(2000)) * time.Millisecond)
-					switch r.IntN(5) {
+					switch r.IntN(8) {
 					case 0:
 						w.restart(false)
 					case 1:
@@ -48,6 +48,18 @@ func TestWaitForTheSearchLosesAndRepeatsNothing(t *testing.T) {
 						w.out.set(func() { w.out.isolated = map[string][]delay.Part{"b": {{Index: 1, Of: 3}}} })
 					case 3:
 						w.out.set(func() { w.out.bounce["b"] = 20 })
+					case 4:
+						w.lose()
+						w.regain()
+					case 5:
+						w.stopCleanly()
+						w.forgetSearch()
+						w.start()
+					case 6:
+						if w.exactlyOnce { // Otherwise a crash may repeat records.
+							w.crash()
+							w.start()
+						}
 					}
 					for range 20 {
 						i := r.IntN(len(named))
@@ -63,7 +75,7 @@ func TestWaitForTheSearchLosesAndRepeatsNothing(t *testing.T) {
 				}
 				limits.set("a", Limit{})
 				w.out.set(func() { w.out.isolated = nil })
-				w.survey().Searched()
+				w.search()
 				w.after(2 * time.Minute)
 				want = slices.Sorted(slices.Values(append(want, named...)))
 				require.Equal(t, want, slices.Sorted(slices.Values(w.offsets())))

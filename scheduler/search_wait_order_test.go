@@ -34,7 +34,7 @@ func TestRecordReadDuringTheSearchIsSortedInAmongThoseSetAside(t *testing.T) {
 		reminder := w.topic.logEnd()
 		w.topic.put(dueAgo("remind", time.Minute)...)
 		w.after(time.Second)
-		w.survey().Searched()
+		w.search()
 		w.after(time.Second)
 		require.Equal(t, []int64{reminder, closing}, w.offsets())
 	})
@@ -78,7 +78,7 @@ func TestRecordsMovedBetweenStrictLanesKeepTheirPayloads(t *testing.T) {
 						w.isolate(oneOf(r, nil, []delay.Part{{Index: 1, Of: 3}})...)
 					}
 					if i == 10 {
-						w.survey().Searched()
+						w.search()
 					}
 					w.after(time.Duration(r.IntN(300)) * time.Millisecond)
 				}
@@ -131,7 +131,7 @@ func TestRecordSetAsideDoesNotOvertakeAnUnnamedOne(t *testing.T) {
 			w.after(time.Minute)
 			w.start()
 			w.after(5 * time.Second)
-			w.survey().Searched()
+			w.search()
 			w.after(5 * time.Second)
 			limits.set("a", tc.resumed)
 			w.after(time.Minute)

@@ -146,7 +146,7 @@ func TestCancelsDuringAnOutageAreRepairedBeforeSending(t *testing.T) {
 		s.write(delay.CRC32, partitions, 0, paid, s.cancelOf)
 		s.write(delay.Murmur2, partitions, orders, orders+3000, s.cancelOf) // They push the stray cancels out of the sample...
 		s.write(delay.CRC32, partitions, orders, orders+30, s.cancelOf)     // ...which sees only these.
-		s.awaitAge(set, wait+5*time.Second)
+		s.awaitAge(set, 10*time.Second)
 		s.startMembers()
 		s.requireDelivered(partitions, paid, orders, "close")
 	})

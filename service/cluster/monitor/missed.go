@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/scheduler"
 )
@@ -42,13 +45,15 @@ type namedRecords interface {
 // whole topic, looks each name up among its pending records, and cancels by position those that are provably older. It also
 // asks the other members to do so, because their samples may have overlooked what it has seen.
 //
+// Commits say how far the search has got. A new owner follows the topic from there to its end, and only then returns to samples.
+//
 // Only the goroutine of run may use the fields, except for wake and reported.
 type missedMonitor struct {
 	records  namedRecords
 	appender kafkaio.Appender
 	source   func(topic string) scheduler.Source
 	log      *zap.Logger
-	wake     chan struct{} // capacity 1; records have begun to wait
+	wake     chan struct{} // capacity 1; see scheduler.Options.SearchSoon
 
 	reader   sourceReader
 	topics   map[string]*watchedTopic
@@ -67,13 +72,22 @@ type watchedTopic struct {
 	count    int32   // the topic's partition count
 	assigned []int32 // this process's partitions, also those that are not in own because they are being rebuilt
 
+	resumesNow bool // a partition has begun to resume since the last poll
+
 	requestedAt int64     // the latest time in a search request that was read
 	askedFor    int64     // the latest time in those that this process has written
 	askedAt     time.Time // when it last tried
 
+	polledAt time.Time // before the last poll asked for the bounds
+	open     []int32   // the partitions that had an open transaction then
+	stamps   []int64   // by partition, the newest broker's timestamp that was read
+	latest   int64     // the newest of those at the last release
+	latestAt time.Time // when that was first seen
+
 	access    access
 	accessAt  time.Time
 	following bool
+	strayed   bool // it is followed because of strays, and that was logged
 	behind    bool // the last poll ran out of time while following
 	tails     map[int32]tail
 	newest    int64      // the newest timestamp of the requests that were read
@@ -85,6 +99,11 @@ type ownPartition struct {
 	scheduler.NameSurvey
 
 	stable int64 // its last stable offset at the last poll
+	// resuming is true until the search has read on from an earlier owner's, or from one that was interrupted.
+	resuming bool
+	// followed is true if the topic's tails and unsearched cover all records since Search.Through, and whole if they cover all since
+	// the oldest named one.
+	followed, whole bool
 	// unsearched covers records that requests may have passed without a lookup. The search must go back to the oldest.
 	unsearched decide.Placements
 	suspects   []*suspect
@@ -129,7 +148,7 @@ func (m *missedMonitor) run(ctx context.Context, r sourceReader, interval time.D
 func (m *missedMonitor) pause(longest time.Duration) time.Duration {
 	for _, t := range m.topics {
 		switch {
-		case t.waiting(), t.behind:
+		case t.waiting(), t.behind, t.resumesNow:
 			longest = min(longest, urgentInterval)
 		case t.following:
 			longest = min(longest, followInterval)
@@ -144,8 +163,12 @@ func (m *missedMonitor) poll(ctx context.Context, all bool) {
 	m.survey(time.Now())
 	var active []string
 	for name, t := range m.topics {
-		if t.waiting() || t.pending.Any && (all || t.following) {
+		// Partitions that resume together share one pass.
+		isDue := all || t.following || t.resumesNow && !t.rebuilding()
+		if t.waiting() || t.pending.Any && isDue {
 			active = append(active, name)
+			t.resumesNow = false
+			t.polledAt = time.Now()
 		}
 	}
 	if len(active) == 0 {
@@ -163,8 +186,8 @@ func (m *missedMonitor) poll(ctx context.Context, all bool) {
 		m.topics[name].observeBounds(partitions)
 	}
 	samples := m.readTails(ctx, bounds)
-	for name := range bounds {
-		m.judge(ctx, m.topics[name], samples[name])
+	for name, partitions := range bounds {
+		m.judge(ctx, m.topics[name], samples[name], partitions)
 	}
 	// Following takes longest, so it comes after the other topics' records are released.
 	for name, partitions := range bounds {
@@ -186,8 +209,7 @@ func (m *missedMonitor) survey(now time.Time) {
 	}
 	for name, t := range m.topics {
 		t.update(surveys[name], now)
-		rebuilding := slices.ContainsFunc(surveys[name], func(s scheduler.NameSurvey) bool { return !s.Ready })
-		isNeeded := t.pending.Any || t.waiting() || rebuilding
+		isNeeded := t.pending.Any || t.waiting() || t.rebuilding()
 		if !isNeeded && len(t.sent) == 0 {
 			delete(m.topics, name)
 		}
@@ -206,30 +228,37 @@ func (t *watchedTopic) update(surveys []scheduler.NameSurvey, now time.Time) {
 			continue
 		}
 		p := before[s.Partition]
-		if p == nil {
+		if p == nil || s.First {
 			p = new(ownPartition)
+		}
+		if s.Search.Through != 0 && (s.First || s.Waiting) {
+			p.resuming = true
+			t.resumesNow = true
 		}
 		t.own[s.Partition] = p
 		p.NameSurvey = s
 		t.pending.Add(s.Pending)
 		t.read.Add(s.Read)
 		// A loop reads records late in a rebuild, behind a full index or behind an open transaction.
-		if s.Read.Any && s.Read.Oldest+brokerSkew < t.newest {
-			p.unsearched.Add(s.Read)
+		hasNewNames := s.Read.Any && (s.First || s.Pending.Newest >= s.Read.Oldest)
+		if hasNewNames && s.Read.Oldest+brokerSkew < t.newest {
+			p.goBack(s.Read.Oldest)
 		}
 		if !s.Pending.Any {
 			for _, ended := range p.suspects {
 				t.end(ended, now)
 			}
-			p.suspects = nil
-			p.unsearched = decide.Placements{}
+			*p = ownPartition{NameSurvey: s}
 		}
 	}
 	if !t.pending.Any {
 		t.following = false
 		t.behind = false
+		t.resumesNow = false
 	}
 }
+
+func (t *watchedTopic) rebuilding() bool { return len(t.own) < len(t.assigned) }
 
 // named returns the own partitions that have named records, in order.
 func (t *watchedTopic) named() []*ownPartition {
@@ -251,16 +280,60 @@ func (t *watchedTopic) waiting() bool {
 	return false
 }
 
-// release lets the waiting records of all own partitions go.
-func (t *watchedTopic) release() {
-	for _, p := range t.own {
-		p.release()
-	}
+// goBack makes the search read the topic again from a timestamp.
+func (p *ownPartition) goBack(to int64) { p.unsearched.Add(decide.Placements{Any: true, Oldest: to}) }
+
+// release lets the waiting records go, and gives the next commits a search unless that is zero.
+func (p *ownPartition) release(search offset.CancelSearch) {
+	p.Searched(search)
+	p.Waiting = false
+	p.resuming = false
 }
 
-func (p *ownPartition) release() {
-	p.Searched()
-	p.Waiting = false
+// searched returns how far the search for a partition has got, after a poll that has reached the ends of the topic.
+func (t *watchedTopic) searched(p *ownPartition) offset.CancelSearch {
+	if !p.Pending.AppendTime {
+		return offset.CancelSearch{}
+	}
+	through := t.brokerTime()
+	for _, number := range t.open {
+		through = min(through, t.stamps[number]-brokerSkew)
+	}
+	undone := t.firstUndone(p)
+	through = min(max(through, p.Search.Through), undone, p.At)
+	search := offset.CancelSearch{Through: max(through, p.Pending.Oldest), Whole: p.whole}
+	if undone == math.MaxInt64 && len(t.open) == 0 {
+		search.Quiet = max(p.At-search.Through, 0)
+	}
+	return search
+}
+
+// brokerTime returns a time that every broker's clock had reached when the last poll began.
+func (t *watchedTopic) brokerTime() int64 {
+	if latest := slices.Max(t.stamps); latest > t.latest {
+		t.latest = latest
+		t.latestAt = time.Now()
+	}
+	if t.polledAt.Sub(t.latestAt) > brokerSkew*time.Millisecond {
+		return t.latest + 1
+	}
+	return t.latest - brokerSkew
+}
+
+// firstUndone returns the timestamp of the first request that the next owner must read again, or math.MaxInt64: its record is still
+// pending, or the other members have not been told of it.
+func (t *watchedTopic) firstUndone(p *ownPartition) int64 {
+	first := int64(math.MaxInt64)
+	if !t.following { // Nothing can be repaired. If that changes, the search is not whole and goes back.
+		return first
+	}
+	if t.hasNews() {
+		first = t.strayAt()
+	}
+	for _, s := range p.suspects {
+		first = min(first, s.timestamp)
+	}
+	return first
 }
 
 // observe notes which partitioners do not explain some cancels or named records.
@@ -297,47 +370,71 @@ func (t *watchedTopic) strayAt() int64 {
 	return slices.Min(times) // The others fit by chance.
 }
 
+// hasStrays reports whether this member or another has noticed a request that may have missed an own record.
+func (t *watchedTopic) hasStrays() bool {
+	return !t.explained() || t.pending.Any && t.requestedAt > t.pending.Oldest
+}
+
 // judge decides from a topic's sample whether to follow it. Unless it does, it releases the waiting records.
-func (m *missedMonitor) judge(ctx context.Context, t *watchedTopic, s sample) {
-	requested := t.pending.Any && t.requestedAt > t.pending.Oldest
-	explained := t.explained() && !requested
-	follow := !explained && m.mayRepair(ctx, t)
+func (m *missedMonitor) judge(ctx context.Context, t *watchedTopic, s sample, bounds map[int32]kafkaadmin.Bounds) {
+	strays := t.hasStrays()
+	resuming := t.count > 1 && slices.ContainsFunc(t.named(), func(p *ownPartition) bool { return p.resuming })
+	follow := (strays || resuming) && m.mayRepair(ctx, t)
 	if follow && !t.following {
-		m.log.Info("no single partitioner explains the named records and cancels: searching all partitions for missed cancels",
-			zap.String("topic", t.name), zap.Time("since", time.UnixMilli(t.pending.Oldest)))
-		for _, p := range t.own {
-			p.unsearched = p.Pending
+		for number, b := range bounds {
+			t.tails[number] = tail{next: b.Stable, poll: t.tails[number].poll}
 		}
 	}
 	sampled := !t.following && !s.incomplete
 	t.following = follow
 	if follow {
+		m.cover(t)
 		return
 	}
 	t.behind = false
-	if sampled {
-		t.release()
-	}
-	if explained {
-		s.requests = nil
-	}
-	m.check(ctx, t, s.requests)
+	t.strayed = false
 	for _, p := range t.own {
-		if !explained && p.unsearched.Any {
+		if strays && p.unsearched.Any {
 			t.sampleAgain()
 		}
 		p.unsearched = decide.Placements{}
+		p.followed = false
+		p.whole = false
+		if sampled {
+			p.release(t.searched(p))
+		}
+	}
+	m.check(ctx, t, s.requests)
+}
+
+// cover says from where a followed topic must be read: from each partition's last search, or after a stray from its oldest named record.
+func (m *missedMonitor) cover(t *watchedTopic) {
+	strays := t.hasStrays()
+	if strays && !t.strayed {
+		m.log.Info("no single partitioner explains the named records and cancels: searching all partitions for missed cancels",
+			zap.String("topic", t.name), zap.Time("oldest_record", time.UnixMilli(t.pending.Oldest)))
+	}
+	t.strayed = strays
+	for _, p := range t.named() {
+		if !p.followed && p.Search.Through != 0 {
+			p.whole = p.Search.Whole
+			p.goBack(p.Search.Through)
+		}
+		p.followed = true
+		if strays && !p.whole {
+			p.whole = true
+			p.goBack(p.Pending.Oldest)
+		}
 	}
 }
 
 // releaseIfUnrepairable releases a topic's waiting records at once if no repair is possible.
 func (m *missedMonitor) releaseIfUnrepairable(ctx context.Context, t *watchedTopic) {
-	if !t.waiting() {
+	if !t.waiting() || m.mayRepair(ctx, t) {
 		return
 	}
-	possible := m.mayRepair(ctx, t)
-	if !possible {
-		t.release()
+	for _, p := range t.own {
+		p.release(offset.CancelSearch{})
 	}
 }
 

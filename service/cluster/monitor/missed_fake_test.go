@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/decide"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/sourcelog"
@@ -24,12 +26,18 @@ import (
 
 // fakeSource is a topic, and a member that owns its partition 0 and scopes names to the partition.
 type fakeSource struct {
+	t       *testing.T
 	monitor *missedMonitor
+	stop    func()
 
 	mu         sync.Mutex // guards the fields below
 	logs       [][]delay.Record
 	pending    map[string]int64  // the offsets in partition 0, by name
 	unsurveyed decide.Placements // see NameSurvey.Read
+	search     offset.CancelSearch
+	surveyed   bool          // see NameSurvey.First
+	openAt     map[int32]int // the first offsets of open transactions
+	clockAhead time.Duration // of the brokers'
 	waiting    bool
 	leftAtEnd  int // the records that were pending when the wait ended
 
@@ -47,11 +55,10 @@ type fakeSource struct {
 
 func withWritableSource(t *testing.T, partitions int, test func(*testing.T, *fakeSource, func() string)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fakeSource{logs: make([][]delay.Record, partitions), pending: map[string]int64{}}
-		f.monitor = newMissedMonitor(f, f, func(string) scheduler.Source {
-			return scheduler.Source{Rules: &delay.Rules{MaxDelay: 24 * time.Hour}}
-		}, zap.NewNop())
-		defer start(t, func(ctx context.Context) { f.monitor.run(ctx, f, missedInterval) })()
+		f := &fakeSource{t: t, logs: make([][]delay.Record, partitions), pending: map[string]int64{}}
+		f.surveyed = true
+		f.start()
+		defer func() { f.stop() }()
 		test(t, f, func() string {
 			<-time.After(2 * (missedInterval + missedSettle))
 			synctest.Wait()
@@ -62,6 +69,31 @@ func withWritableSource(t *testing.T, partitions int, test func(*testing.T, *fak
 			return ""
 		})
 	})
+}
+
+func (f *fakeSource) start() {
+	m := newMissedMonitor(f, f, func(string) scheduler.Source {
+		return scheduler.Source{Rules: &delay.Rules{MaxDelay: 24 * time.Hour}}
+	}, zap.NewNop())
+	f.monitor = m
+	f.stop = start(f.t, func(ctx context.Context) { m.run(ctx, f, missedInterval) })
+}
+
+// restart replaces the member with one that knows only the stored search and the pending records.
+func (f *fakeSource) restart(outage func()) {
+	f.stop()
+	f.do(func() { f.unsurveyed = decide.Placements{} })
+	outage()
+	f.do(func() {
+		f.surveyed = false
+		for _, at := range f.pending {
+			placed := decide.PlacementOf(&f.logs[0][at])
+			placed.Oldest = max(placed.Oldest, f.search.Through)
+			f.unsurveyed.Add(placed)
+		}
+	})
+	f.start()
+	wait.Signal(f.monitor.wake)
 }
 
 func (f *fakeSource) do(change func()) {
@@ -140,16 +172,24 @@ func (f *fakeSource) SurveyNames(yield func(scheduler.NameSurvey) bool) {
 			return
 		}
 		s := scheduler.NameSurvey{Topic: "a-delay", Ready: true, Waiting: f.waiting, Position: int64(len(f.logs[0])), Read: f.unsurveyed}
-		f.unsurveyed = decide.Placements{}
+		s.First, s.At, s.Search = !f.surveyed, time.Now().Add(f.clockAhead).UnixMilli(), f.search
+		f.surveyed, f.unsurveyed = true, decide.Placements{}
 		for _, at := range f.pending {
-			s.Pending.Add(decide.PlacementOf(&f.logs[0][at]))
+			placed := decide.PlacementOf(&f.logs[0][at])
+			if c, err := delay.ReadCopy(&f.logs[0][at]); err == nil && !c.For([16]byte{1}, 0) {
+				placed.Foreign = true
+			}
+			s.Pending.Add(placed)
 		}
 		if f.lagging {
 			s.Position--
 		}
-		s.Searched = func() {
+		s.Searched = func(search offset.CancelSearch) {
 			f.do(func() {
 				f.searches++
+				if search.Through != 0 {
+					f.search = search
+				}
 				if f.waiting {
 					f.waiting, f.leftAtEnd = false, len(f.pending)
 				}
@@ -164,7 +204,7 @@ func (f *fakeSource) Holders(_ context.Context, _ string, _ int32, names []sched
 		f.largestLookup = max(f.largestLookup, len(names))
 		for _, n := range names {
 			at, found := f.pending[string(n.Name)]
-			if !found {
+			if !found || !bytes.Equal(f.logs[0][at].Key, n.Key) {
 				at = -1
 			}
 			offsets = append(offsets, at)
@@ -207,7 +247,11 @@ func (f *fakeSource) bounds(_ context.Context, since time.Time, _ []string) (map
 			if start < 0 {
 				start = len(log)
 			}
-			all[int32(p)] = kafkaadmin.Bounds{Start: int64(start), End: int64(len(log)), Stable: int64(len(log))}
+			stable, isOpen := f.openAt[int32(p)]
+			if !isOpen {
+				stable = len(log)
+			}
+			all[int32(p)] = kafkaadmin.Bounds{Start: int64(start), End: int64(len(log)), Stable: int64(stable)}
 		}
 	})
 	return map[string]map[int32]kafkaadmin.Bounds{"a-delay": all}, nil

@@ -1,0 +1,226 @@
+package monitor
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/offset"
+)
+
+func (f *fakeSource) stored() (search offset.CancelSearch) {
+	f.do(func() { search = f.search })
+	return search
+}
+
+// readDuring returns how many records the search reads during a call.
+func (f *fakeSource) readDuring(call func()) (records int) {
+	f.do(func() { f.records = 0 })
+	call()
+	f.do(func() { records = f.records })
+	return records
+}
+
+// strayUnsampled writes a cancel for a record of partition 0 to partition 1, where no sample has it.
+func (f *fakeSource) strayUnsampled(name string) (at int64) {
+	<-time.After(2 * time.Second)
+	at = time.Now().UnixMilli()
+	f.do(func() { f.put(1, cancelHeader, keyIn(0, int32(len(f.logs)), 0), name) })
+	f.fill(1, cancelHeader, tailOffsets)
+	return at
+}
+
+func TestNewOwnerReadsOnFromTheLastSearchAndThenSamples(t *testing.T) {
+	const partitions, old, missed = 2 * maxTails, 1000, 2000
+	withWritableSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.fill(0, nameHeader, 1)
+		f.fill(partitions-1, cancelHeader, old)
+		detail()
+		detail()
+		read := f.readDuring(func() {
+			f.restart(func() { f.fill(partitions-1, cancelHeader, missed) })
+			<-time.After(urgentInterval)
+		})
+		require.GreaterOrEqual(t, read, missed)
+		require.LessOrEqual(t, read, missed+tailOffsets+1)
+		detail()
+		require.False(t, f.stored().Whole)
+		require.Equal(t, tailOffsets, f.readDuring(func() {
+			f.fill(partitions-1, cancelHeader, missed)
+			detail()
+		}))
+		f.do(func() { require.Zero(t, f.largestLookup, "a well-placed cancel needs no lookup") })
+	})
+}
+
+func TestStrayThatANewOwnerReadsSendsItBackBeforeTheWaitEnds(t *testing.T) {
+	withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.write(0, nameHeader, keyIn(0, 3, 0), "overlooked")
+		f.write(0, nameHeader, keyIn(0, 3, 0), "n")
+		f.strayUnsampled("overlooked")
+		detail()
+		require.Len(t, f.names(), 2)
+		f.restart(func() { f.strayUnsampled("n") })
+		f.await()
+		f.do(func() { require.Zero(t, f.leftAtEnd) })
+	})
+}
+
+func TestWholeSearchIsRepeatedOnlyIfItsRecordIsLost(t *testing.T) {
+	const records = 3000
+	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.write(0, nameHeader, keyIn(1, 2, -1), "written when the topic had one partition")
+		<-time.After(2 * time.Second)
+		f.fill(1, cancelHeader, records)
+		require.Greater(t, f.readDuring(func() { detail() }), records)
+		for range 2 {
+			require.True(t, f.stored().Whole)
+			require.Less(t, f.readDuring(func() {
+				f.restart(func() {})
+				detail()
+			}), tailOffsets+10)
+		}
+		require.Greater(t, f.readDuring(func() {
+			f.restart(func() { f.do(func() { f.search = offset.CancelSearch{} }) })
+			detail()
+		}), records)
+	})
+}
+
+func TestSearchOfAnIdleTopicStaysFresh(t *testing.T) {
+	for _, partitions := range []int{1, 2} {
+		withWritableSource(t, partitions, func(t *testing.T, f *fakeSource, _ func() string) {
+			f.fill(0, nameHeader, 1)
+			written := time.Now().UnixMilli()
+			<-time.After(time.Minute)
+			search := f.stored()
+			require.InDelta(t, written, search.Through, 1)
+			require.InDelta(t, time.Now().UnixMilli(), search.Through+search.Quiet, float64(missedInterval.Milliseconds()))
+		})
+	}
+}
+
+func TestStoredTimeFollowsTheBrokersIfThisClockIsAhead(t *testing.T) {
+	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.do(func() { f.clockAhead = time.Minute })
+		f.write(0, nameHeader, keyIn(0, 2, 0), "n")
+		detail()
+		f.restart(func() { f.strayUnsampled("n") })
+		detail()
+		require.Empty(t, f.names())
+	})
+}
+
+func TestStoredTimePassesNoUndoneWork(t *testing.T) {
+	for name, obstruct := range map[string]func(f *fakeSource, on bool){
+		"an open transaction": func(f *fakeSource, on bool) {
+			f.openAt = nil
+			if on {
+				f.openAt = map[int32]int{1: len(f.logs[1])}
+			}
+		},
+		"a repair that fails": func(f *fakeSource, on bool) {
+			f.writeErr = nil
+			if on {
+				f.writeErr = errors.New("too few replicas")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
+				f.write(0, nameHeader, keyIn(1, 3, 0), "misplaced, so that the topic is followed")
+				f.write(0, nameHeader, keyIn(0, 3, 0), "n")
+				detail()
+				f.do(func() { obstruct(f, true) })
+				at := f.strayUnsampled("n")
+				for range 3 {
+					f.fill(2, cancelHeader, 1)
+					detail()
+				}
+				require.LessOrEqual(t, f.stored().Through, at)
+				f.restart(func() { f.do(func() { obstruct(f, false) }) })
+				detail()
+				require.NotContains(t, f.names(), "n")
+				require.Greater(t, f.stored().Through, at)
+			})
+		})
+	}
+}
+
+func TestCancelWithoutProofIsStillReportedAfterARestart(t *testing.T) {
+	withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.write(0, nameHeader, keyIn(0, 3, 0), "n")
+		f.write(1, cancelHeader, keyIn(0, 3, 0), "n")
+		for range 2 {
+			require.Contains(t, detail(), "over 1 s newer")
+			f.fill(1, cancelHeader, tailOffsets)
+			detail()
+			f.restart(func() {})
+		}
+	})
+}
+
+func TestNewOwnerTellsTheOthersOfAStrayIfTheLastOneCouldNot(t *testing.T) {
+	withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.fill(0, nameHeader, 20)
+		f.do(func() { f.writeErr = errors.New("too few replicas") })
+		f.write(0, cancelHeader, keyIn(1, 3, 0), "another member's")
+		detail()
+		f.fill(0, cancelHeader, 10)
+		f.do(func() {
+			for range tailOffsets {
+				f.put(0, cancelHeader, keyIn(0, 3, 0), "well placed")
+			}
+		})
+		detail()
+		f.restart(func() { f.do(func() { f.writeErr = nil }) })
+		detail()
+		f.do(func() { require.ElementsMatch(t, []int32{1, 2}, f.asked) })
+	})
+}
+
+func TestEachRoundOfStraysIsPassedOn(t *testing.T) {
+	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.fill(0, nameHeader, 20)
+		for round := range 3 {
+			f.write(0, cancelHeader, keyIn(1, 2, round), "another member's")
+			detail()
+			f.do(func() { require.Len(t, f.asked, round+1) })
+		}
+	})
+}
+
+func TestRecordsWrittenWellBeforeTheirCancelsAreNotFetched(t *testing.T) {
+	const n = 500
+	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.write(0, nameHeader, "k", "other")
+		for partition, header := range []string{nameHeader, cancelHeader} {
+			f.do(func() {
+				for i := range n {
+					f.put(int32(partition), header, "k", strconv.Itoa(i))
+				}
+			})
+			<-time.After(2 * time.Second)
+		}
+		require.Less(t, f.readDuring(func() { detail() }), 2*n+2*tailOffsets+10)
+		require.Equal(t, []string{"other"}, f.names())
+	})
+}
+
+func TestRecordWithAProducersTimestampIsNotProvedOlderByItsOffset(t *testing.T) {
+	withWritableSource(t, 2, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.write(0, nameHeader, "k", "other")
+		<-time.After(2 * time.Second)
+		f.write(1, cancelHeader, "k", "n")
+		f.do(func() {
+			f.createTime = true
+			f.put(0, nameHeader, "k", "n")
+			f.logs[0][1].Timestamp = f.logs[0][0].Timestamp
+		})
+		require.Contains(t, detail(), "timestamps do not show")
+		require.Len(t, f.names(), 2)
+	})
+}
