@@ -58,3 +58,17 @@ func TestCommitIsMarkedWhileRereadRecordIsPending(t *testing.T) {
 	require.False(t, set.segments[0].marked())
 	require.EqualValues(t, rules, set.Fingerprint)
 }
+
+// The former reading takes a snooze for a failure, and may refuse it. A horizon covers every refused record.
+func TestFallbackKeepsRecordPendingThatOnlyTheFormerReadingRefuses(t *testing.T) {
+	read := func(tr *Tracker) []bool {
+		tr.MarkReread(0, Former{Due: Refused, FromRules: true})
+		return []bool{tr.Read(0, 9000, laneA, true), tr.Read(1, 100, laneA, false)}
+	}
+	tr := New(Options{})
+	read(tr)
+	finish(tr, 1, 100)
+	fallback := asFallback(t, commitAlone(t, tr, 4096))
+	require.Nil(t, fallback.Hold)
+	require.Equal(t, []bool{false, true}, read(restored(fallback)))
+}
