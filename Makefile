@@ -205,9 +205,15 @@ test-libraries: ## Lint, type-check, build and unit-test the Java and Python lib
 	test/clients/python.sh
 
 .PHONY: test-compat
-test-compat: test-libraries $(TOOLS)/broker ## Check the stored data of every release (or TEST_RELEASES=last), and the APIs and mixed groups of the last
+test-compat: test-libraries $(TOOLS)/broker ## Check the stored data of every release, and the APIs and mixed groups of the last
 	internal/testing/testpostgres/install.sh
 	@TEST_POSTGRES=required $(WITH_BROKER) $(GOTEST) -tags compat -timeout 20m $(FLAGS) ./test/compat
+
+.PHONY: record-compat
+record-compat: $(TOOLS)/broker ## Record what RELEASE stores, for test-compat
+	test/clients/install.sh
+	internal/testing/testpostgres/install.sh
+	@TEST_POSTGRES=required $(WITH_BROKER) $(GOTEST) -tags compat -timeout 20m $(FLAGS) ./test/compat -record=$(or $(RELEASE),$(error set RELEASE, as in RELEASE=1.1.0))
 
 .PHONY: test-deploy
 test-deploy: ## Check Dockerfile, deploy/, alerts and dashboard against the program

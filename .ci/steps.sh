@@ -17,7 +17,7 @@ need gcc build-essential # for the race detector
 internal/testing/testkafka/install-kdc.sh
 
 # No variable of the caller may narrow the tests, and a missing server is a failure.
-unset PKG EXCEPT RUN FLAGS RACE PART MAKEFLAGS KAFKA_VERSION TEST_SCHEDULER TEST_RELEASES TEST_ONE_SEED "${!TEST_KAFKA_@}"
+unset PKG EXCEPT RUN FLAGS RACE PART MAKEFLAGS KAFKA_VERSION TEST_SCHEDULER TEST_ONE_SEED "${!TEST_KAFKA_@}"
 export TEST_POSTGRES=required TEST_KDC=required
 
 # These are the flags of the image and of `make dist`. With them, all steps and all checkouts share

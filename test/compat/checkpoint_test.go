@@ -26,20 +26,23 @@ func (d *deployment) deleteGroup(group string) {
 // checkpoint says that 0 has delivered a record, and that 2 has a held one.
 func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 3, "")
+		d := from.deploy(t, 3, "")
 		source := d.name + "-delay"
-		want := d.produce(d.delayed(0, "commit lost", 0), d.delayed(1, "set back", 0))
-		cancel := d.record("-delay", 2, "cancel", "delay-cancel", "nothing")
-		held := d.delayed(2, "held", 0)
-		for _, r := range []*kgo.Record{cancel, held} {
-			r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
-			d.produce(r)
-		}
-		s := d.start(from, "run")
-		s.awaitHold(true)
-		d.requireDelivered(d.name, want)
-		s.stop()
-		d.awaitStored("progress", `^dsc1.*"offsets":\{"0":1,"1":1,"2":1\},"held":\[2\]`)
+		var want []string
+		d.stored(from, func() {
+			want = d.produce(d.delayed(0, "commit lost", 0), d.delayed(1, "set back", 0))
+			cancel := d.record("-delay", 2, "cancel", "delay-cancel", "nothing")
+			held := d.delayed(2, "held", 0)
+			for _, r := range []*kgo.Record{cancel, held} {
+				r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
+				d.produce(r)
+			}
+			s := d.start(from, "run")
+			s.awaitHold(true)
+			d.requireDelivered(d.name, want)
+			s.stop()
+			d.awaitStored("progress", `^dsc1.*"offsets":\{"0":1,"1":1,"2":1\},"held":\[2\]`)
+		}, &want)
 
 		d.deleteGroup(d.name)
 		var reset kadm.Offsets
@@ -47,7 +50,7 @@ func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
 		reset.AddOffset(source, 2, 0, -1)
 		require.NoError(t, testkafka.Admin(t, d.broker).CommitAllOffsets(t.Context(), d.name, reset))
 
-		s = d.start(to, "run")
+		s := d.start(to, "run")
 		await(t, "the held partitions", 2, func() int { // A hold also covers what is written before the partition's first fetch.
 			return len(slices.DeleteFunc(s.degraded(), func(reason string) bool { return reason != "held" }))
 		})
@@ -61,23 +64,26 @@ func TestCheckpointDecidesHoldsAfterUpgradeAndRollback(t *testing.T) {
 // the copy was rejected.
 func TestCheckpointKeepsVerdictsAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "")
+		d := from.deploy(t, 1, "")
 		source := d.name + "-delay"
-		d.produce(d.delayed(0, "postponed", time.Hour))
-		s := d.start(from, "run")
-		s.awaitProgress("exact")
-		d.changePending(from, "reschedule", "--key", "postponed", "--delay", "2h")
-		copied := d.awaitRecord(source, "the copy", func(r *kgo.Record) bool { return header(r, "delay-rescheduled") != "" })
-		d.changePending(from, "cancel", "--key", "postponed")
-		pending := d.pendingIn(1)[0] // keeps the late copy above the committed offset
-		d.produce(&kgo.Record{Topic: source, Key: copied.Key, Value: copied.Value, Headers: copied.Headers})
-		d.deliver(nil, "before", 1)
-		s.stop()
-		d.awaitStored("progress", `^dsc1.*"metadata":\{"0":"ds3`)
+		var pending int64
+		d.stored(from, func() {
+			d.produce(d.delayed(0, "postponed", time.Hour))
+			s := d.start(from, "run")
+			s.awaitProgress("exact")
+			d.changePending(from, "reschedule", "--key", "postponed", "--delay", "2h")
+			copied := d.awaitRecord(source, "the copy", func(r *kgo.Record) bool { return header(r, "delay-rescheduled") != "" })
+			d.changePending(from, "cancel", "--key", "postponed")
+			pending = d.pendingIn(1)[0].Offset // keeps the late copy above the committed offset
+			d.produce(&kgo.Record{Topic: source, Key: copied.Key, Value: copied.Value, Headers: copied.Headers})
+			d.deliver(nil, "before", 1)
+			s.stop()
+			d.awaitStored("progress", `^dsc1.*"metadata":\{"0":"ds3`)
+		}, &pending)
 
 		d.deleteGroup(d.name)
-		testkafka.DeleteRecords(t, d.broker, source, pending.Offset)
-		s = d.start(to, "run")
+		testkafka.DeleteRecords(t, d.broker, source, pending)
+		s := d.start(to, "run")
 		s.awaitHold(true)
 		d.accept(to, "drop")
 		s.awaitHold(false)
@@ -111,28 +117,33 @@ func (d *deployment) expireCommits() {
 	last := d.awaitRecord(topic, "the checkpoint of a clean stop", func(r *kgo.Record) bool {
 		return bytes.Contains(r.Value, []byte(`"drained":true`))
 	})
-	d.produce(&kgo.Record{Topic: topic, Partition: last.Partition, Key: last.Key, Value: last.Value, Timestamp: time.Now().AddDate(0, 0, -8)})
+	d.produce(&kgo.Record{Topic: topic, Partition: last.Partition, Key: last.Key, Value: last.Value, Timestamp: d.now().AddDate(0, 0, -8)})
 	d.deleteGroup(d.name)
 }
 
 func TestCheckpointReplacesExpiredCommitAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "").with("\nsources:", smallCommits)
+		d := from.deploy(t, 1, "").with("\nsources:", smallCommits)
 		paused := d.name + "-paused"
 		d.broker.CreateTopic(paused, 1, nil)
-		d.cli(from, "targets", "pause", paused)
-		want, backlog := d.scatter(paused)
-		s := d.start(from, "run")
-		d.requireDelivered(d.name, want)
-		d.awaitRecords(1)
-		s.stop()
+		var backlog []string
+		d.stored(from, func() {
+			d.cli(from, "targets", "pause", paused)
+			var want []string
+			want, backlog = d.scatter(paused)
+			s := d.start(from, "run")
+			d.requireDelivered(d.name, want)
+			d.awaitRecords(1)
+			s.stop()
+			d.emptyTarget()
+		}, &backlog)
 		d.expireCommits()
 
-		s = d.start(to, "run")
+		s := d.start(to, "run")
 		s.awaitUnheld(len(backlog))
 		d.changeTarget(to, 1, "resume", paused)
 		d.requireDelivered(paused, backlog)
-		d.deliver(want, "after", 1)
+		d.deliver(nil, "after", 1)
 		s.stop()
 	})
 }

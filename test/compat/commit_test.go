@@ -21,8 +21,10 @@ func (s *server) requireMetadataAccepted() {
 // answer runs a command and lists the values in its JSON output, except the timestamp.
 func (d *deployment) answer(v version, args ...string) []string {
 	d.t.Helper()
-	facts := contents("", decode[any](d.t, d.cli(v, append(args, "-o", "json")...)))
-	return slices.DeleteFunc(facts, func(fact string) bool { return strings.HasPrefix(fact, ".basis.at ") })
+	return d.recall(v, strings.Join(args, " "), func() []string {
+		facts := contents("", decode[any](d.t, d.cli(v, append(args, "-o", "json")...)))
+		return slices.DeleteFunc(facts, func(fact string) bool { return strings.HasPrefix(fact, ".basis.at ") })
+	})
 }
 
 // requireSameAnswer requires that the current version's JSON output for a command has every value that the release
@@ -43,7 +45,7 @@ func (d *deployment) requireSameCommit(release version) []string {
 	args := []string{"offsets", "show", "--topic", d.name + "-delay"}
 	was := d.answer(release, args...)
 	if d.commits(exact) > 0 {
-		was = slices.DeleteFunc(was, predictionFields.MatchString)
+		was = slices.DeleteFunc(slices.Clone(was), predictionFields.MatchString)
 	}
 	requireKept(d.t, was, d.answer(current, args...))
 	return was
@@ -55,46 +57,47 @@ func TestCommitsSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 func moveCommit(t *testing.T, from, to version) {
-	d := deploy(t, 1, "")
-	var held []string
-	for i := range 3 {
-		r := d.delayed(0, fmt.Sprint("held-", i), time.Hour)
-		r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
-		held = append(held, d.produce(r)...)
-	}
-	s := d.start(from, "run")
-	isHeld := func() bool { return slices.Contains(s.degraded(), "held") }
-	await(t, "the hold", true, isHeld)
+	d := from.deploy(t, 1, "")
 	absent := d.name + "-absent"
-	d.produce(d.delayed(0, "pending", time.Hour), d.waiting(0, "waiting", absent))
-	want := d.wave("before", 1)
-	d.requireDelivered(d.name, want)
-	s.stop()
+	var held, want []string
+	d.stored(from, func() {
+		for i := range 3 {
+			r := d.delayed(0, fmt.Sprint("held-", i), time.Hour)
+			r.Timestamp = time.Now().AddDate(0, 0, -30) // older than the broker keeps commits
+			held = append(held, d.produce(r)...)
+		}
+		s := d.start(from, "run")
+		s.awaitHold(true)
+		d.produce(d.delayed(0, "pending", time.Hour), d.waiting(0, "waiting", absent))
+		want = d.wave("before", 1)
+		d.requireDelivered(d.name, want)
+		s.stop()
+	}, &held, &want)
 
 	shown := d.requireSameCommit(older(from, to))
 	require.Subset(t, shown, []string{"[0].committed = 0", "[0].held.below = 3", "[0].counted.pending = 5", "[0].counted.done = 100"})
 
 	d.broker.CreateTopic(absent, 1, nil)
-	s = d.start(to, "run")
-	await(t, "the hold", true, isHeld)
+	s := d.start(to, "run")
+	s.awaitHold(true)
 	want = append(want, d.wave("after", 1)...)
 	d.requireDelivered(d.name, want)
 	d.requireDelivered(absent, []string{"waiting"})
 	s.requireMetadataAccepted()
 
 	// The operator's decision on a hold is stored too, so write it with the version that is not running.
-	d.cli(from, "offsets", "accept", "--overdue", "send", "--yes", "--wait", timeout.String())
+	d.cli(from.orCurrent(), "offsets", "accept", "--overdue", "send", "--yes", "--wait", timeout.String())
 	await(t, "pending records", 1, s.pending)
 	s.stop()
 	d.requireDelivered(d.name, append(want, held...))
 }
 
-func TestCommitsWithoutProgressTopicSurviveRollback(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) {
+func TestCommitsWithoutProgressTopicSurviveUpgrade(t *testing.T) {
+	eachRelease(t, only("1.1.0"), func(t *testing.T, release version) {
 		for name, move := range map[string]func(t *testing.T, from, to version){
 			"hold": moveCommit, "cancels": moveCancels, "many targets": moveManyTargets, "carried": moveCarried,
 		} {
-			t.Run(name, func(t *testing.T) { t.Parallel(); move(t, predicting, release) })
+			t.Run(name, func(t *testing.T) { t.Parallel(); move(t, release.predicting(), current) })
 		}
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testpostgres"
 )
 
@@ -33,18 +32,21 @@ func (d *deployment) reminders() (sms []string) {
 
 func TestReplayByContentResumesAfterUpgradeAndRollback(t *testing.T) {
 	resume := func(t *testing.T, from, to version, postgres string) {
-		broker := testkafka.Fake(t)
-		d := deployOn(t, broker, 1, fmt.Sprintf("store: %q", postgres))
-		sms := d.reminders()
-		s := d.start(from, "dlq", "run")
-		s.awaitIncidents(10)
-		fault := broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: d.name, Err: kerr.TopicAuthorizationFailed, Count: -1})
-		status, answer := s.request(http.MethodPost, api+"/replays", `{"filter":{"fields":["channel=sms"],"headers":["tenant=acme"],"payload":"channel"},"by":"anna"}`)
-		require.Equal(t, http.StatusOK, status, answer)
-		id := decode[replay](t, answer).ID
-		await(t, "the replay's state", "stopped", func() string { return decode[replay](t, s.get(api+"/replays/"+id)).State })
-		s.stop()
-		fault.Remove()
+		d := from.deployFake(t, 1, "").withStore(postgres)
+		var sms []string
+		var id string
+		d.stored(from, func() {
+			sms = d.reminders()
+			s := d.start(from, "dlq", "run")
+			s.awaitIncidents(10)
+			fault := d.fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: d.name, Err: kerr.TopicAuthorizationFailed, Count: -1})
+			status, answer := s.request(http.MethodPost, api+"/replays", `{"filter":{"fields":["channel=sms"],"headers":["tenant=acme"],"payload":"channel"},"by":"anna"}`)
+			require.Equal(t, http.StatusOK, status, answer)
+			id = decode[replay](t, answer).ID
+			await(t, "the replay's state", "stopped", func() string { return decode[replay](t, s.get(api+"/replays/"+id)).State })
+			s.stop()
+			fault.Remove()
+		}, &sms, &id)
 
 		done := decode[replay](t, d.cli(to, "dlq", "replay", "--resume", id, "--yes", "-o", "json"))
 		require.Equal(t, replay{ID: id, State: "done", Selected: 5, Sent: 5}, done)

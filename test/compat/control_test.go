@@ -26,21 +26,26 @@ func TestCancelsSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 func moveCancels(t *testing.T, from, to version) {
-	d := deploy(t, 1, "")
+	d := from.deploy(t, 1, "")
 	paused, source := d.name+"-paused", d.name+"-delay"
 	d.broker.CreateTopic(paused, 1, nil)
-	d.cli(from, "targets", "pause", paused)
-	waiting := testkafka.ProduceTo(t, d.broker,
-		d.waiting(0, "kept", paused), d.waiting(0, "first", paused), d.waiting(0, "second", paused),
-		named(d.waiting(0, "named", paused), "order-1"), named(d.delayed(0, "moved", time.Hour), "order-2"))
-	s := d.start(from, "run")
-	want := d.wave("before", 1)
-	d.requireDelivered(d.name, want)
-	d.cli(from, "send", "--topic", source, "--key", "named", "--cancel", "order-1")
-	d.cli(from, "pending", "reschedule", "--name", "order-2", "--delay", "2h", "--yes")
-	d.cli(from, "pending", "cancel", position(waiting[1]), position(waiting[2]), "--yes")
-	await(t, "pending records", 2, s.pending)
-	s.stop()
+	var want []string
+	var cancelled string
+	d.stored(from, func() {
+		d.cli(from, "targets", "pause", paused)
+		waiting := testkafka.ProduceTo(t, d.broker,
+			d.waiting(0, "kept", paused), d.waiting(0, "first", paused), d.waiting(0, "second", paused),
+			named(d.waiting(0, "named", paused), "order-1"), named(d.delayed(0, "moved", time.Hour), "order-2"))
+		s := d.start(from, "run")
+		want = d.wave("before", 1)
+		d.requireDelivered(d.name, want)
+		d.cli(from, "send", "--topic", source, "--key", "named", "--cancel", "order-1")
+		d.cli(from, "pending", "reschedule", "--name", "order-2", "--delay", "2h", "--yes")
+		cancelled = position(waiting[1])
+		d.cli(from, "pending", "cancel", cancelled, position(waiting[2]), "--yes")
+		await(t, "pending records", 2, s.pending)
+		s.stop()
+	}, &want, &cancelled)
 
 	format := "ds2"
 	if from.keepsExactProgress() { // The commit has the verdict on the rescheduled copy.
@@ -53,10 +58,10 @@ func moveCancels(t *testing.T, from, to version) {
 	d.requireHeaderWritten("delay-control")
 	release := older(from, to)
 	require.Contains(t, d.requireSameCommit(release), "[0].counted.pending = 2")
-	require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(waiting[1])), `.state = "cancelled"`)
+	require.Contains(t, d.requireSameAnswer(release, "pending", "show", cancelled), `.state = "cancelled"`)
 
-	d.cli(from, "targets", "resume", paused)
-	s = d.start(to, "run")
+	d.cli(from.orCurrent(), "targets", "resume", paused)
+	s := d.start(to, "run")
 	d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
 	d.requireDelivered(paused, []string{"kept"})
 	await(t, "pending records", 1, s.pending)
@@ -76,34 +81,36 @@ func TestProgressOfManyTargetsSurvivesVersionChange(t *testing.T) {
 
 func moveManyTargets(t *testing.T, from, to version) {
 	const lanes = 20
-	d := deploy(t, 1, "")
-	var records []*kgo.Record
-	for i := range 10 * lanes {
-		records = append(records, d.waiting(0, "waiting", fmt.Sprint(d.name, "-absent-", i%lanes)), d.delayed(0, fmt.Sprint("sent-", i), 0))
-	}
-	var want []string
-	for _, value := range d.produce(records...) {
-		if value != "waiting" {
-			want = append(want, value)
-		}
-	}
-	s := d.start(from, "run", "--set", "delivery=exactly-once")
-	d.requireDelivered(d.name, want)
+	d := from.deploy(t, 1, "")
 	hasLanes := !from.keepsExactProgress()
-	if hasLanes {
-		// A release commits as ds1 until DescribeGroups has shown that all members read ds2.
-		await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
-	} else {
-		s.awaitProgress("exact")
-		await(t, "exact commits", 1, func() int { return d.commits(exact) })
-	}
-	s.Kill() // After a clean stop, the commit would list pending records instead of lanes.
+	var want []string
+	d.stored(from, func() {
+		var records []*kgo.Record
+		for i := range 10 * lanes {
+			records = append(records, d.waiting(0, "waiting", fmt.Sprint(d.name, "-absent-", i%lanes)), d.delayed(0, fmt.Sprint("sent-", i), 0))
+		}
+		for _, value := range d.produce(records...) {
+			if value != "waiting" {
+				want = append(want, value)
+			}
+		}
+		s := d.start(from, "run", "--set", "delivery=exactly-once")
+		d.requireDelivered(d.name, want)
+		if hasLanes {
+			// A release commits as ds1 until DescribeGroups has shown that all members read ds2.
+			await(t, "commits in ds2", 1, func() int { return d.formats()["ds2"] })
+		} else {
+			s.awaitProgress("exact")
+			await(t, "exact commits", 1, func() int { return d.commits(exact) })
+		}
+		s.Kill() // After a clean stop, the commit would list pending records instead of lanes.
+	}, &want)
 	shown := d.requireSameCommit(older(from, to))
 	if hasLanes {
 		require.Contains(t, shown, fmt.Sprint("len([0].lanes) = ", lanes))
 	}
 
-	s = d.start(to, "run", "--set", "delivery=exactly-once")
+	s := d.start(to, "run", "--set", "delivery=exactly-once")
 	d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
 	await(t, "pending records", 10*lanes, s.pending)
 	s.requireMetadataAccepted()

@@ -22,29 +22,38 @@ func TestCarriedRecordsArriveOnceAfterUpgradeOrRollback(t *testing.T) {
 	eachMove(t, since("0.2.0"), moveCarried)
 }
 
+// original is what the delay-id of a record's copy is made of.
+type original struct {
+	Position string
+	Due      int64
+}
+
 func moveCarried(t *testing.T, from, to version) {
-	d := deploy(t, 2, "").withBothGuarantees()
+	d := from.deploy(t, 2, "").withBothGuarantees()
 	paused, source := d.name+"-paused", d.name+"-delay"
 	d.broker.CreateTopic(paused, 1, nil)
-	d.cli(from, "targets", "pause", paused)
-	var originals []*kgo.Record
-	for p := range 2 {
-		r := d.waiting(p, fmt.Sprint("carried-", p), paused)
-		r.Timestamp = time.Now().Add(-13 * time.Hour)
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace-id", Value: []byte{0, 0xff}})
-		originals = append(originals, r)
-	}
-	carried := d.produce(originals...)
-
-	s := d.start(from, "run")
-	for _, r := range testkafka.ReadAll(t, d.broker, source, 4, timeout) {
-		if header(r, "delay-carry") != "" {
-			d.produce(&kgo.Record{Topic: source, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
+	var originals []original
+	var want []string
+	d.stored(from, func() {
+		d.cli(from, "targets", "pause", paused)
+		for p := range 2 {
+			r := d.waiting(p, fmt.Sprint("carried-", p), paused)
+			r.Timestamp = time.Now().Add(-13 * time.Hour)
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace-id", Value: []byte{0, 0xff}})
+			d.produce(r)
+			originals = append(originals, original{position(r), r.Timestamp.UnixMilli()})
 		}
-	}
-	want := d.wave("before", 2)
-	d.requireDelivered(d.name, want)
-	s.stop()
+
+		s := d.start(from, "run")
+		for _, r := range testkafka.ReadAll(t, d.broker, source, 4, timeout) {
+			if header(r, "delay-carry") != "" {
+				d.produce(&kgo.Record{Topic: source, Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
+			}
+		}
+		want = d.wave("before", 2)
+		d.requireDelivered(d.name, want)
+		s.stop()
+	}, &originals, &want)
 	require.Equal(t, map[string]int{"ds3": 2}, d.formats())
 	d.requireHeaderWritten("delay-carry")
 	testkafka.DeleteRecords(t, d.broker, source, 1)
@@ -54,20 +63,21 @@ func moveCarried(t *testing.T, from, to version) {
 		"[0].committed = 1", "[0].copies_judged_below = 3", "[0].copies_rejected = 1", "[0].counted.pending = 1",
 		"[1].committed = 1", "[1].copies_judged_below = 3", "[1].copies_rejected = 1", "[1].counted.pending = 1",
 	})
-	require.Contains(t, d.requireSameAnswer(release, "pending", "show", position(originals[0])), `.state = "pending"`)
+	require.Contains(t, d.requireSameAnswer(release, "pending", "show", originals[0].Position), `.state = "pending"`)
 
-	d.cli(from, "targets", "resume", paused)
-	s = d.start(to, "run")
+	d.cli(from.orCurrent(), "targets", "resume", paused)
+	s := d.start(to, "run")
 	d.requireDelivered(d.name, append(want, d.wave("after", 2)...))
 	await(t, "pending records", 0, s.pending)
 	s.requireMetadataAccepted()
 	s.stop()
+	carried := []string{"carried-0", "carried-1"}
 	d.requireDelivered(paused, carried)
 	d.requireDelivered(d.name+"-dlq", nil)
 	for _, got := range testkafka.ReadAll(t, d.broker, paused, 2, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {
 		original := originals[slices.Index(carried, string(got.Value))]
-		due := fmt.Sprint(original.Timestamp.UnixMilli())
-		require.Equal(t, position(original)+"/"+due, header(got, "delay-id"))
+		due := fmt.Sprint(original.Due)
+		require.Equal(t, original.Position+"/"+due, header(got, "delay-id"))
 		require.Equal(t, due, header(got, "delay-due"))
 		require.Equal(t, "\x00\xff", header(got, "trace-id"))
 	}

@@ -40,13 +40,12 @@ func TestCrashCountsSurviveUpgradeAndRollback(t *testing.T) {
 func continueAfterCrashes(t *testing.T, release version) {
 	for language, counting := range map[string]string{"go": `{"MaxCrashes": 2}`, "python": `{"max_crashes": 2}`} {
 		t.Run(language, func(t *testing.T) {
-			broker := testkafka.Need(t)
-			topic := testkafka.UniqueName(t)
-			group := "billing-" + topic[len(topic)-8:]
-			broker.CreateTopic(topic, 1, nil)
+			d := release.deploy(t, 1, "")
+			broker, topic := d.broker, d.name
+			group := "billing-" + topic[max(0, len(topic)-8):]
 			broker.CreateTopic(topic+"-"+group+"-redelivery", 1, nil)
 			for key := range strings.FieldsSeq("a b c d e f") {
-				testkafka.ProduceTo(t, broker, &kgo.Record{Topic: topic, Key: []byte(key)})
+				d.produce(&kgo.Record{Topic: topic, Key: []byte(key)})
 			}
 			committed := func() int64 { return testkafka.Committed(t, broker, group, topic)[0].Offset }
 			// run returns the keys that a consumer handles before it dies or has committed all.
@@ -63,18 +62,19 @@ func continueAfterCrashes(t *testing.T, release version) {
 			}
 
 			upgraded := current.mortalConsumer(t, language)
-			released := release.mortalConsumer(t, language)
-			broker.CreateTopic(topic+"-dlq", 1, nil)
-			// Each run adds to the count of the one before.
-			crashing := [][]string{released, released, released, upgraded}
 			last := upgraded
-			if lastRelease(release) {
-				crashing = [][]string{released, upgraded, released, upgraded}
-				last = released
-			}
-			for _, program := range crashing {
-				run(program)
-			}
+			// Each run adds to the count of the one before.
+			d.stored(release, func() {
+				released := release.mortalConsumer(t, language)
+				second := released
+				if lastRelease(release) {
+					second, last = upgraded, released
+				}
+				for _, program := range [][]string{released, second, released} {
+					run(program)
+				}
+			})
+			run(upgraded)
 			require.Equal(t, []string{"e", "f"}, run(last))
 			require.Equal(t, "d", string(testkafka.ReadAll(t, broker, topic+"-dlq", 1, timeout)[0].Key))
 		})

@@ -36,30 +36,34 @@ func (d *deployment) requireChangeStored(at int64) {
 // The commits of 0.6.0 lack the offset at which the rules changed, and must still be enough to keep a carried copy pending.
 func TestRefusedRecordsStayPendingAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "").withSetting("carry: true")
-		d.halfRetained(1)
-		d.produce(d.delayed(0, "recent", day))
-		want := d.produce(d.delayed(0, "due", 0))
-		d.finish(d.start(from, "run"))
-
+		d := from.deploy(t, 1, "").withSetting("carry: true")
 		wrong := d.withSetting("targets: {allow: [staging-*]}")
-		changedAt := d.endOf(d.name + "-delay")
-		d.retain(day)
-		s := wrong.start(from, "run")
-		d.awaitCommitted(d.name, 1) // The oldest record was carried.
-		d.finish(s)
+		var want []string
+		var changedAt int64
+		d.stored(from, func() {
+			d.halfRetained(1)
+			d.produce(d.delayed(0, "recent", day))
+			want = d.produce(d.delayed(0, "due", 0))
+			d.finish(d.start(from, "run"))
+
+			changedAt = d.endOf(d.name + "-delay")
+			d.retain(day)
+			s := wrong.start(from, "run")
+			d.awaitCommitted(d.name, 1) // The oldest record was carried.
+			d.finish(s)
+		}, &want, &changedAt)
 		if from.since("0.7.0") {
 			d.requireChangeStored(changedAt)
 		}
 		for _, v := range []version{to, from.orCurrent()} {
-			s = wrong.start(v, "run")
+			s := wrong.start(v, "run")
 			d.awaitIdle(s)
 			require.Empty(t, values(d.committedRecords(d.name+"-dlq")), v.name)
 			s.awaitUnheld(2)
 			s.stop()
 		}
 
-		s = d.start(to, "run")
+		s := d.start(to, "run")
 		d.awaitIdle(s)
 		d.changePending(to, "release", "--all")
 		d.requireDelivered(d.name, append(want, "old", "recent"))
@@ -71,20 +75,23 @@ func TestRefusedRecordsStayPendingAfterUpgradeAndRollback(t *testing.T) {
 func TestRefusedRecordsStayQueuedAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		const tooLong = 50 * day // Above 90 days a record is never deferred, so the commit would not describe it.
-		d := deploy(t, 1, "").withSetting("max_delay: 5d")
+		d := from.deploy(t, 1, "").withSetting("max_delay: 5d")
 		d.broker.DeleteTopic(d.name + "-dlq")
-		d.produce(d.delayed(0, "timer", day))
-		refused := d.produce(d.delayed(0, "too-long", tooLong), d.delayed(0, "never-deferred", 500*day))
-		s := d.start(from, "run")
-		s.awaitProgress("exact")
-		want := d.deliver(nil, "before", 1)
-		s.stop()
+		var want, refused []string
+		d.stored(from, func() {
+			d.produce(d.delayed(0, "timer", day))
+			refused = d.produce(d.delayed(0, "too-long", tooLong), d.delayed(0, "never-deferred", 500*day))
+			s := d.start(from, "run")
+			s.awaitProgress("exact")
+			want = d.deliver(nil, "before", 1)
+			s.stop()
+		}, &want, &refused)
 		if from.since("0.7.0") {
 			require.True(t, d.restoreCommit().WasTooLong(1, tooLong.Milliseconds()), "the commit lacks the field")
 		}
 
 		d.broker.CreateTopic(d.name+"-dlq", 1, nil)
-		s = d.start(to, "run")
+		s := d.start(to, "run")
 		d.requireDelivered(d.name+"-dlq", refused)
 		d.deliver(want, "after", 1)
 		s.awaitUnheld(1)

@@ -22,6 +22,29 @@ type devBroker struct {
 
 func (b devBroker) Addrs() []string { return []string{b.addr} }
 
+// dev is "scheduler dev" on a data directory, for either version to run on.
+type dev struct {
+	*deployment
+	addr string // of the HTTP server
+}
+
+func (v version) deployDev(t *testing.T) dev {
+	t.Helper()
+	d := &deployment{t: t, broker: devBroker{addr: freeAddr(t)}, name: "orders", data: t.TempDir()}
+	if v.recorded {
+		d.recording = v.newRecording(t)
+		d.data = filepath.Join(d.recording.dir, "data")
+	}
+	d.config = filepath.Join(d.data, "dev-config.yaml")
+	return dev{deployment: d, addr: freeAddr(t)}
+}
+
+func (d dev) start(v version, flags ...string) *server {
+	d.t.Helper()
+	args := []string{"dev", "--data", d.data, "--listen", d.broker.Addrs()[0], "--http", d.addr}
+	return d.serve(v, d.addr, append(args, flags...)...)
+}
+
 func TestDevModeDataSurvivesUpgrade(t *testing.T) {
 	eachRelease(t, since("0.1.0"), func(t *testing.T, release version) {
 		for name, end := range map[string]func(*server){"stopped": (*server).stop, "killed": (*server).Kill} {
@@ -31,36 +54,35 @@ func TestDevModeDataSurvivesUpgrade(t *testing.T) {
 }
 
 func upgradeDev(t *testing.T, release version, end func(*server)) {
-	data, broker, addr := t.TempDir(), freeAddr(t), freeAddr(t)
-	args := []string{"dev", "--data", data, "--listen", broker, "--http", addr}
-	d := &deployment{t: t, broker: devBroker{addr: broker}, name: "orders", config: filepath.Join(data, "dev-config.yaml")}
+	d := release.deployDev(t)
 	commit := func(v version) []string {
-		return contents("", decode[any](t, v.run(t, "offsets", "show", "--brokers", broker, "--topic", "orders-delay", "-o", "json")))
+		return contents("", decode[any](t, v.run(t, "offsets", "show", "--brokers", d.broker.Addrs()[0], "--topic", "orders-delay", "-o", "json")))
 	}
 
-	s := serve(t, release, addr, args...)
-	d.produce(d.delayed(0, "pending", time.Hour), d.record("-delay", 0, "malformed", "target-topic", d.name, "delay-ms", "soon"))
-	want := d.wave("before", 1)
-	await(t, "the commit", "", func() string {
-		return missing([]string{"[0].counted.pending = 1", "[0].counted.done = 101"}, commit(release))
-	})
+	var want, incidents, schedule []string
 	var login string
-	var incidents []string
-	if release.since("0.2.0") { // 0.1.0 had neither a store nor a console.
-		s.awaitIncidents(1)
-		d.cli(release, "dlq", "resolve", "orders-dlq/0/0", "--yes", "--note", "paid by invoice")
-		incidents = d.requireSameAnswer(release, "dlq", "list")
-		require.Subset(t, incidents, []string{`.incidents[0].state = "resolved"`, `.incidents[0].note = "paid by invoice"`})
-		login = s.printedToken()
-	}
-	var schedule []string
-	if release.since("0.3.0") {
-		d.setReport(release)
-		schedule = d.requireSameReport(release)
-	}
-	end(s)
+	d.stored(release, func() {
+		s := d.start(release)
+		d.produce(d.delayed(0, "pending", time.Hour), d.record("-delay", 0, "malformed", "target-topic", d.name, "delay-ms", "soon"))
+		want = d.wave("before", 1)
+		await(t, "the commit", "", func() string {
+			return missing([]string{"[0].counted.pending = 1", "[0].counted.done = 101"}, commit(release))
+		})
+		if release.since("0.2.0") { // 0.1.0 had neither a store nor a console.
+			s.awaitIncidents(1)
+			d.cli(release, "dlq", "resolve", "orders-dlq/0/0", "--yes", "--note", "paid by invoice")
+			incidents = d.requireSameAnswer(release, "dlq", "list")
+			require.Subset(t, incidents, []string{`.incidents[0].state = "resolved"`, `.incidents[0].note = "paid by invoice"`})
+			login = s.printedToken()
+		}
+		if release.since("0.3.0") {
+			d.setReport(release)
+			schedule = d.requireSameReport(release)
+		}
+		end(s)
+	}, &want, &incidents, &schedule, &login)
 
-	s = serve(t, current, addr, args...)
+	s := d.start(current)
 	d.requireDelivered(d.name, append(want, d.wave("after", 1)...))
 	d.requireDelivered("orders-dlq", []string{"malformed"})
 	await(t, "pending records", 1, s.pending)
@@ -81,7 +103,7 @@ func upgradeDev(t *testing.T, release version, end func(*server)) {
 	s.stop()
 
 	if lastRelease(release) { // The files that the current version added to the directory must not prevent a rollback.
-		s = serve(t, release, addr, args...)
+		s = d.start(release)
 		await(t, "pending records after a rollback", 1, s.pending)
 		requireKept(t, schedule, d.answer(release, "schedules", "show", "report"))
 		s.stop()
@@ -90,16 +112,15 @@ func upgradeDev(t *testing.T, release version, end func(*server)) {
 
 func TestDevModeKeepsOrdinaryTopicWithScheduleSuffix(t *testing.T) {
 	eachRelease(t, only("1.0.0"), func(t *testing.T, release version) {
-		data := t.TempDir()
-		broker := freeAddr(t)
-		addr := freeAddr(t)
-		args := []string{"dev", "--data", data, "--listen", broker, "--http", addr}
-		d := &deployment{t: t, broker: devBroker{addr: broker}, name: "orders", config: filepath.Join(data, "dev-config.yaml")}
-		s := serve(t, release, addr, args...)
-		shifts := d.produce(d.record("-shift-schedule", 0, "early"))
-		s.stop()
+		d := release.deployDev(t)
+		var shifts []string
+		d.stored(release, func() {
+			s := d.start(release)
+			shifts = d.produce(d.record("-shift-schedule", 0, "early"))
+			s.stop()
+		}, &shifts)
 
-		s = serve(t, current, addr, args...)
+		s := d.start(current)
 		d.cli(current, "schedules", "set", "tick", "--target", d.name, "--every", "1s", "--yes")
 		d.awaitRecord(d.name, "a run", func(r *kgo.Record) bool { return string(r.Key) == "tick" })
 		d.requireDelivered("orders-shift-schedule", shifts)

@@ -25,6 +25,23 @@ type difference struct {
 // differences lists the changes since the last release. A pattern that matches nothing fails, so a release empties the list.
 var differences []difference
 
+// removedNames has the metrics and JSON fields of the last release that are gone on purpose, with the reason. A release empties it.
+var removedNames = map[string]string{
+	"delay_scheduler_completed_set_dropped_records_total": "no commit drops completions",
+	"commit_crowded": "no commit has a horizon for each target",
+	"why_replace":    "a reschedule never replaces its record",
+	"demand":         "only releases before 1.1.0 read it from the state topic",
+}
+
+var word = regexp.MustCompile(`\w+`)
+
+// withoutRemoved leaves out the facts about removedNames.
+func withoutRemoved(facts []string) []string {
+	return slices.DeleteFunc(facts, func(fact string) bool {
+		return slices.ContainsFunc(word.FindAllString(fact, -1), func(name string) bool { return removedNames[name] != "" })
+	})
+}
+
 func TestOperationsEndAsInLastRelease(t *testing.T) {
 	eachRelease(t, lastRelease, func(t *testing.T, release version) {
 		for _, op := range operations {

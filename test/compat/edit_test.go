@@ -44,11 +44,13 @@ func TestReplayEditsSurviveUpgradeAndRollback(t *testing.T) {
 }
 
 func moveEdits(t *testing.T, from, to version, postgres string) {
-	broker := testkafka.Fake(t)
-	d := deployOn(t, broker, 2, fmt.Sprintf("allow_edits: true\n  store: %q", postgres))
-	stopped := d.stopEditedReplay(from, broker)
-	answer := d.cli(from, "dlq", "replay", d.name+"-dlq/1/0", "--precheck", editingPrecheck, "--yes", "-o", "json")
-	finished := decode[replay](t, answer).ID
+	d := from.deployFake(t, 2, "allow_edits: true").withStore(postgres)
+	var stopped, finished string
+	d.stored(from, func() {
+		stopped = d.stopEditedReplay(from, d.fake())
+		answer := d.cli(from, "dlq", "replay", d.name+"-dlq/1/0", "--precheck", editingPrecheck, "--yes", "-o", "json")
+		finished = decode[replay](t, answer).ID
+	}, &stopped, &finished)
 	d.requireDelivered(d.name, []string{"by precheck"})
 	for _, id := range []string{stopped, finished} {
 		d.requireSameAnswer(older(from, to), "dlq", "replays", "show", id)
@@ -56,7 +58,7 @@ func moveEdits(t *testing.T, from, to version, postgres string) {
 
 	d.cli(to, "dlq", "replay", "--resume", stopped, "--yes")
 	d.requireDelivered(d.name, []string{"by precheck", "by operator"})
-	resumed := testkafka.ReadAll(t, broker, d.name, 2, timeout)[1]
+	resumed := testkafka.ReadAll(t, d.broker, d.name, 2, timeout)[1]
 	require.Equal(t, stopped, header(resumed, "replay-edited"))
 	for _, id := range []string{stopped, finished} {
 		require.Contains(t, d.cli(to, "dlq", "replays", "show", id), "changed value line 1: Invalid-")

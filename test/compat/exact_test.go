@@ -18,33 +18,37 @@ import (
 // The backlog is too large for the commit, so a version that cannot read the progress records would hold it.
 func TestProgressRecordsSurviveUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
-		t.Run("at-least-once", func(t *testing.T) { moveProgress(deploy(t, 1, ""), from, to) })
-		t.Run("exactly-once", func(t *testing.T) { moveProgress(deploy(t, 1, "").exactlyOnce(), from, to) })
+		t.Run("at-least-once", func(t *testing.T) { moveProgress(from.deploy(t, 1, ""), from, to) })
+		t.Run("exactly-once", func(t *testing.T) { moveProgress(from.deploy(t, 1, "").exactlyOnce(), from, to) })
 	})
 }
 
 func moveProgress(d *deployment, from, to version) {
 	d = d.with("\nsources:", smallCommits)
 	target := d.name + "-backlog"
-	s := d.start(from, "run")
-	s.awaitProgress("exact")
-	var want, backlog []string
-	for range 2 { // The second round adds to the records of the first.
-		due, waiting := d.scatter(target)
-		want = append(want, due...)
-		backlog = append(backlog, waiting...)
-		d.requireDelivered(d.name, want)
-		d.awaitRecords(1)
-	}
-	s.stop()
+	var backlog []string
+	d.stored(from, func() {
+		s := d.start(from, "run")
+		s.awaitProgress("exact")
+		var want []string
+		for range 2 { // The second round adds to the records of the first.
+			due, waiting := d.scatter(target)
+			want = append(want, due...)
+			backlog = append(backlog, waiting...)
+			d.requireDelivered(d.name, want)
+			d.awaitRecords(1)
+		}
+		s.stop()
+		d.emptyTarget()
+	}, &backlog)
 	d.awaitStored("progress", `^dsp1`)
 	d.requireRollbackHolds(1)
 	require.Contains(d.t, d.requireSameCommit(older(from, to)), fmt.Sprint("[0].counted.pending = ", len(backlog)))
 
 	d.broker.CreateTopic(target, 1, nil)
-	s = d.withOtherRules().start(to, "run")
+	s := d.withOtherRules().start(to, "run")
 	d.requireDelivered(target, backlog)
-	d.deliver(want, "after", 1)
+	d.deliver(nil, "after", 1)
 	s.awaitUnheld(0)
 	s.stop()
 }
@@ -52,30 +56,15 @@ func moveProgress(d *deployment, from, to version) {
 // One ds3 commit has a verdict on a copy, a pointer to progress records, a change of the name scope and an expired range.
 func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "").with("\nsources:", smallCommits).with("-delay]}", "-delay], names: partition}")
+		d := from.deploy(t, 1, "").with("\nsources:", smallCommits).with("-delay]}", "-delay], names: partition}")
 		reminders := d.name + "-reminders"
 		d.broker.CreateTopic(reminders, 1, nil)
-		d.cli(from, "targets", "pause", reminders)
-		remind := func(key string) { d.produce(named(d.waiting(0, key, reminders), "reminder")) }
-		d.produce(d.delayed(0, "pending", time.Hour), d.delayed(0, "postponed", time.Hour))
-		remind("replaced")
-		remind("stranger")
-		const namesFrom = 4
-		s := d.start(from, "run")
-		s.awaitProgress("exact")
-		await(t, "offsets read", namesFrom, s.position)
-		s.stop()
-
+		byPartition := d
 		d = d.with("names: partition", "names: key")
-		s = d.start(from, "run")
-		s.awaitProgress("exact")
-		remind("ann")
-		remind("bob")
-		d.changePending(from, "reschedule", "--key", "postponed", "--delay", "2h")
-		expiredDue := d.produceExpired()
-		want, pending := d.scatter(later)
-		d.requireDelivered(d.name, want)
-		requireWholeCommit := func() {
+		const namesFrom = 4
+		var expiredDue int64
+		var pending int
+		requireWholeCommit := func(s *server) {
 			t.Helper()
 			d.requireDelivered(d.name+"-dlq", []string{"expired"})
 			require.EqualValues(t, namesFrom, s.namesFrom())
@@ -84,16 +73,38 @@ func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 			d.awaitRecords(1)
 			require.Equal(t, expiredDue, d.expiredUntil())
 		}
-		requireWholeCommit()
+		d.stored(from, func() {
+			d.cli(from, "targets", "pause", reminders)
+			remind := func(key string) { d.produce(named(d.waiting(0, key, reminders), "reminder")) }
+			d.produce(d.delayed(0, "pending", time.Hour), d.delayed(0, "postponed", time.Hour))
+			remind("replaced")
+			remind("stranger")
+			s := byPartition.start(from, "run")
+			s.awaitProgress("exact")
+			await(t, "offsets read", namesFrom, s.position)
+			s.stop()
+
+			s = d.start(from, "run")
+			s.awaitProgress("exact")
+			remind("ann")
+			remind("bob")
+			d.changePending(from, "reschedule", "--key", "postponed", "--delay", "2h")
+			expiredDue = d.produceExpired()
+			want, waiting := d.scatter(later)
+			pending = len(waiting) + 2
+			d.requireDelivered(d.name, want)
+			requireWholeCommit(s)
+			d.emptyTarget()
+		}, &expiredDue, &pending)
 		release := older(from, to)
 		d.requireSameCommit(release)
 
-		d.cli(from, "targets", "resume", reminders)
-		s = d.start(to, "run")
-		d.deliver(want, "after", 1)
+		d.cli(from.orCurrent(), "targets", "resume", reminders)
+		s := d.start(to, "run")
+		d.deliver(nil, "after", 1)
 		d.requireDelivered(reminders, []string{"stranger", "ann", "bob"})
-		s.awaitUnheld(len(pending) + 2)
-		requireWholeCommit()
+		s.awaitUnheld(pending)
+		requireWholeCommit(s)
 		if lastRelease(release) {
 			d.requireSameCommit(release)
 		}

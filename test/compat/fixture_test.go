@@ -50,11 +50,13 @@ func (v version) file(t *testing.T, path string) string {
 
 // deployment is a configuration and its topics, for either version to run on.
 type deployment struct {
-	t      *testing.T
-	broker testkafka.Broker
-	name   string // of the group and the target topic; other topics add a suffix
-	config string // path
-	data   string // dead_letters.data_dir
+	t         *testing.T
+	broker    testkafka.Broker
+	name      string     // of the group and the target topic; other topics add a suffix
+	config    string     // path
+	data      string     // dead_letters.data_dir
+	postgres  string     // dead_letters.store; empty for SQLite
+	recording *recording // nil unless it is for a recorded release
 }
 
 // deploy creates a deployment on the shared broker. deadLetters is YAML to add to the dead_letters configuration section.
@@ -68,9 +70,47 @@ func deployOn(t *testing.T, broker testkafka.Broker, partitions int, deadLetters
 	return deployAs(t, broker, testkafka.UniqueName(t), partitions, deadLetters)
 }
 
+// deploy creates a deployment for a test that calls stored.
+func (v version) deploy(t *testing.T, partitions int, deadLetters string) *deployment {
+	t.Helper()
+	if !v.recorded {
+		return deploy(t, partitions, deadLetters)
+	}
+	r := v.newRecording(t)
+	r.startBroker(t)
+	d := &deployment{t: t, broker: r, name: "orders", data: filepath.Join(r.dir, "data"), recording: r}
+	require.NoError(t, os.Mkdir(d.data, 0o700))
+	return d.create(partitions, deadLetters)
+}
+
+// deployFake is like deploy, but always on the embedded broker.
+func (v version) deployFake(t *testing.T, partitions int, deadLetters string) *deployment {
+	t.Helper()
+	if v.recorded {
+		return v.deploy(t, partitions, deadLetters)
+	}
+	return deployOn(t, testkafka.Fake(t), partitions, deadLetters)
+}
+
+// fake returns the broker of deployFake.
+func (d *deployment) fake() *testkafka.FakeCluster {
+	if d.recording != nil {
+		return d.recording.FakeCluster
+	}
+	return d.broker.(*testkafka.FakeCluster)
+}
+
 func deployAs(t *testing.T, broker testkafka.Broker, name string, partitions int, deadLetters string) *deployment {
 	t.Helper()
-	d := &deployment{t: t, broker: broker, name: name, config: filepath.Join(t.TempDir(), "scheduler.yaml"), data: t.TempDir()}
+	d := &deployment{t: t, broker: broker, name: name, data: t.TempDir()}
+	return d.create(partitions, deadLetters)
+}
+
+// create makes the topics and the configuration file.
+func (d *deployment) create(partitions int, deadLetters string) *deployment {
+	t, broker := d.t, d.broker
+	t.Helper()
+	d.config = filepath.Join(t.TempDir(), "scheduler.yaml")
 	broker.CreateTopic(d.name, 1, nil)
 	broker.CreateTopic(d.name+"-retry", 1, nil)
 	for _, suffix := range []string{"-delay", "-dlq"} {
@@ -108,9 +148,48 @@ func (d *deployment) exactlyOnce() *deployment {
 	return d.with("\nsources:", "\ndelivery: exactly-once\nsources:")
 }
 
+// withStore returns the deployment with its dead letters in PostgreSQL, or in SQLite if the URL is empty.
+func (d *deployment) withStore(postgres string) *deployment {
+	d.t.Helper()
+	other := d.with("\n  data_dir:", "\n  store: "+strconv.Quote(postgres)+"\n  data_dir:")
+	other.postgres = postgres
+	return other
+}
+
+// command returns a scheduler command with the deployment's clock.
+func (d *deployment) command(v version, args ...string) *exec.Cmd {
+	d.t.Helper()
+	require.NotEmpty(d.t, v.binary, "a recorded release runs only in stored")
+	r := d.recording
+	if r == nil {
+		return exec.Command(v.binary, args...)
+	}
+	binary, env := v.binary, os.Environ()
+	if r.shift != 0 {
+		var err error
+		binary, err = shiftedScheduler()
+		require.NoError(d.t, err)
+		env = append(env, fmt.Sprint("TEST_CLOCK_SHIFT=", int64(r.shift.Seconds())))
+	}
+	if r.FakeCluster != nil { // It has a new port after stored.
+		env = append(env, "SCHEDULER_KAFKA_BROKERS="+r.Addrs()[0])
+	}
+	cmd := exec.Command(binary, args...)
+	cmd.Env = env
+	return cmd
+}
+
+// try runs a command with the deployment's file.
+func (d *deployment) try(v version, args ...string) (string, error) {
+	d.t.Helper()
+	return outputOf(d.command(v, append(args, "-c", d.config)...))
+}
+
 func (d *deployment) cli(v version, args ...string) string {
 	d.t.Helper()
-	return v.run(d.t, append(args, "-c", d.config)...)
+	out, err := d.try(v, args...)
+	require.NoError(d.t, err)
+	return out
 }
 
 // record builds a record. headers are pairs of name and value.
@@ -144,7 +223,18 @@ func (d *deployment) wave(name string, partitions int) []string {
 
 func (d *deployment) produce(records ...*kgo.Record) []string {
 	d.t.Helper()
+	for _, r := range records {
+		if r.Timestamp.IsZero() {
+			r.Timestamp = d.now()
+		}
+	}
 	return values(testkafka.ProduceTo(d.t, d.broker, records...))
+}
+
+// emptyTarget deletes what has been delivered, to keep a recording small.
+func (d *deployment) emptyTarget() {
+	d.t.Helper()
+	testkafka.DeleteRecords(d.t, d.broker, d.name, d.endOf(d.name))
 }
 
 // requireDelivered waits until a topic has each value once and nothing else.
@@ -245,13 +335,13 @@ func (d *deployment) start(v version, command ...string) *server {
 		command = append(command, "--set", "progress.enabled=false")
 	}
 	addr := freeAddr(d.t)
-	return serve(d.t, v, addr, append(command, "-c", d.config, "--set", "http.listen="+addr)...)
+	return d.serve(v, addr, append(command, "-c", d.config, "--set", "http.listen="+addr)...)
 }
 
-func serve(t *testing.T, v version, addr string, args ...string) *server {
-	t.Helper()
-	s := &server{Process: testproc.Run(t, exec.Command(v.binary, args...)), t: t, addr: addr}
-	require.NoError(t, s.AwaitReady(t.Context(), addr, timeout))
+func (d *deployment) serve(v version, addr string, args ...string) *server {
+	d.t.Helper()
+	s := &server{Process: testproc.Run(d.t, d.command(v, args...)), t: d.t, addr: addr}
+	require.NoError(d.t, s.AwaitReady(d.t.Context(), addr, timeout))
 	return s
 }
 

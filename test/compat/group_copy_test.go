@@ -17,9 +17,8 @@ func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 		renamed := d.with("group: {id: "+d.name, "group: {id: "+d.name+"-new")
 		paused := d.name + "-paused"
 		d.broker.CreateTopic(paused, 1, nil)
-		d.cli(release, "targets", "pause", paused)
-		ticks := d.setTick(release, "all")
-		want, waiting := d.scatter(paused)
+		var want, waiting []string
+		var ticks string
 		run := func(group *deployment, v version, wave string) {
 			s := group.start(v, "run")
 			want = d.deliver(want, wave, 1)
@@ -30,8 +29,15 @@ func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 			d.requireDelivered(paused, nil)
 		}
 
-		run(d, release, "before")
-		d.awaitRecords(1)
+		d.stored(release, func() {
+			d.cli(release, "targets", "pause", paused)
+			ticks = d.setTick(release, "all")
+			want, waiting = d.scatter(paused)
+			run(d, release, "before")
+			d.awaitRecords(1)
+			d.emptyTarget()
+		}, &waiting, &ticks)
+		want = nil
 		if release.since("0.4.0") {
 			renamed.requireSameAnswer(release, "offsets", "copy", "--from-group", d.name, "--dry-run")
 		}
@@ -55,13 +61,16 @@ func TestCopiedGroupSurvivesUpgradeAndRollback(t *testing.T) {
 func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
 	eachDelivery(t, before("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
 		renamed := d.with("group: {id: "+d.name, "group: {id: "+d.name+"-new")
-		d.produce(d.delayed(0, "pending", time.Hour))
-		s := d.start(release, "run")
-		want := d.deliver(nil, "before", 1)
-		s.stop()
+		var want []string
+		d.stored(release, func() {
+			d.produce(d.delayed(0, "pending", time.Hour))
+			s := d.start(release, "run")
+			want = d.deliver(nil, "before", 1)
+			s.stop()
+		}, &want)
 
 		renamed.cli(current, "offsets", "copy", "--from-group", d.name, "--yes")
-		s = renamed.start(current, "run")
+		s := renamed.start(current, "run")
 		d.deliver(want, "renamed", 1)
 		s.awaitUnheld(1)
 		s.stop()
@@ -73,9 +82,10 @@ func TestGroupOfAReleaseWithoutProgressTopicIsCopied(t *testing.T) {
 func (d *deployment) commitGap(v version) (target string) {
 	d.t.Helper()
 	ticks := d.setTick(v, "all")
-	s := d.start(v, "run", "--set", "progress.enabled=false") // It leaves no checkpoint.
+	s := d.start(v, "run")
 	d.requireEveryTick(ticks)
 	s.stop()
+	d.broker.DeleteTopic("__" + d.name + "-progress") // It has a checkpoint of the commit.
 	written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
 	d.deleteGroup(d.name + "-schedules")
 	await(d.t, "a run is missed", true, func() bool { return time.Since(written) > time.Second })
@@ -96,8 +106,11 @@ func (s *server) awaitGap() {
 
 func TestScheduleGapSurvivesUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "").withSchedules()
-		after := d.commitGap(from)
+		d := from.deploy(t, 1, "").withSchedules()
+		var after string
+		d.stored(from, func() {
+			after = d.commitGap(from)
+		}, &after)
 		was := d.scheduleCommit()
 		require.Subset(t, fields("", was), []string{".gap.from float64", ".gap.to float64"})
 

@@ -5,7 +5,6 @@ package compat
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,40 +14,32 @@ import (
 
 // eachProgress runs a test of release 1.0.0 with each way to store progress.
 func eachProgress(t *testing.T, test func(t *testing.T, d *deployment, v100 version)) {
-	t.Parallel()
-	v100 := needRelease(t, "1.0.0")
-	for name, settings := range map[string]string{"exact": "", "predicted": "progress: {enabled: false}", "exactly-once": "delivery: exactly-once"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, deploy(t, 1, "").with("\nsources:", "\n"+settings+"\nsources:"), v100)
-		})
-	}
+	eachRelease(t, only("1.0.0"), func(t *testing.T, v100 version) {
+		t.Run("exact", func(t *testing.T) { t.Parallel(); test(t, v100.deploy(t, 1, ""), v100) })
+		t.Run("predicted", func(t *testing.T) { t.Parallel(); test(t, v100.deploy(t, 1, ""), v100.predicting()) })
+		t.Run("exactly-once", func(t *testing.T) { t.Parallel(); test(t, v100.deploy(t, 1, "").exactlyOnce(), v100) })
+	})
 }
-
-func (d *deployment) predicts() bool { return strings.HasSuffix(d.t.Name(), "/predicted") }
 
 // Whichever version judged a record first, its outcome stays.
 func TestAmbiguousDelayEndsOnceAcrossVersions(t *testing.T) {
 	eachProgress(t, func(t *testing.T, d *deployment, v100 version) {
 		var want, dead []string
-		waiting := 0
-		for i, v := range []version{v100, current, current, v100, current} {
+		run := func(i int, v version) {
 			s := d.start(v, "run")
 			want = d.deliver(want, fmt.Sprint("before-", i), 1)
 			value := d.produce(d.record("-delay", 0, fmt.Sprint("day-", i), "target-topic", d.name, "delay-ms", "\x00\x5c\x26\x05"))
 			if v == current {
 				dead = append(dead, value...)
-			} else {
-				waiting++
 			}
 			want = d.deliver(want, fmt.Sprint("after-", i), 1)
 			d.requireDelivered(d.name+"-dlq", dead)
-			s.awaitUnheld(waiting)
+			s.awaitUnheld(1)
 			s.stop()
 		}
-		if d.predicts() { // An unnamed record cannot be rescheduled then.
-			return
-		}
+		d.stored(v100, func() { run(0, v100) }, &want)
+		run(1, current)
+		run(2, current)
 		s := d.start(current, "run")
 		d.cli(current, "pending", "reschedule", "--key", "day-0", "--delay", "1s", "--yes")
 		d.requireDelivered(d.name, append(want, "day-0"))
@@ -73,12 +64,14 @@ func TestTimersKeepTheirScopeAcrossVersions(t *testing.T) {
 				require.Contains(t, listed, " "+key+" ")
 			}
 		}
-		run(v100, []string{"old", "paid", "moved"},
-			timer("replaced", "close"), timer("old", "close"), timer("paid", "pay"), timer("moved", "move"))
+		d.stored(v100, func() {
+			run(v100, []string{"old", "paid", "moved"},
+				timer("replaced", "close"), timer("old", "close"), timer("paid", "pay"), timer("moved", "move"))
+		})
 		after := []string{"old", "moved", "ann", "bob"}
 		run(current, after,
 			cancel("paid", "pay"), timer("moved", "move"), timer("ann", "close"), timer("bob", "close"), cancel("stranger", "close"))
-		run(v100, after)
+		run(current, after)
 		run(current, []string{"moved", "bob"}, cancel("old", "close"), cancel("ann", "close"))
 		d.requireDelivered(d.name, nil)
 		d.requireDelivered(d.name+"-dlq", nil)
@@ -89,25 +82,28 @@ func TestTimersKeepTheirScopeAcrossVersions(t *testing.T) {
 func TestLessJitterSkipsAndRepeatsNoRetry(t *testing.T) {
 	eachProgress(t, func(t *testing.T, d *deployment, v100 version) {
 		d = d.with("retry: {}", "retry: {steps: [1d]}")
-		if d.predicts() { // The upgrade's step for a group without the progress topic.
+		if v100.predicts { // The upgrade's step for a group without the progress topic.
 			d = d.with("[1d]", "[1d], jitter: 1")
 		}
-		var records []*kgo.Record
-		for i := range 200 {
-			r := d.record("-retry", 0, fmt.Sprint("retry-", i), "retry-count", "1")
-			r.Timestamp = time.Now().Add(-36 * time.Hour)
-			records = append(records, r)
-		}
-		want := d.produce(records...)
-		s := d.start(v100, "run")
-		await(t, "some retries are sent, and some wait", true, func() bool {
-			return s.position() == int64(len(want)) && s.pending() < len(want)*3/4
-		})
-		require.Positive(t, s.pending())
-		s.stop()
+		var want []string
+		d.stored(v100, func() {
+			var records []*kgo.Record
+			for i := range 200 {
+				r := d.record("-retry", 0, fmt.Sprint("retry-", i), "retry-count", "1")
+				r.Timestamp = time.Now().Add(-36 * time.Hour)
+				records = append(records, r)
+			}
+			want = d.produce(records...)
+			s := d.start(v100, "run")
+			await(t, "some retries are sent, and some wait", true, func() bool {
+				return s.position() == int64(len(want)) && s.pending() < len(want)*3/4
+			})
+			require.Positive(t, s.pending())
+			s.stop()
+		}, &want)
 
-		for _, v := range []version{current, v100} {
-			s = d.start(v, "run")
+		for range 2 { // The second start reads the commit of the first.
+			s := d.start(current, "run")
 			await(t, "retries that are sent or wait", len(want), func() int {
 				read := s.position() == int64(len(want))
 				if sent := values(d.committedRecords(d.name)); read {
@@ -116,7 +112,7 @@ func TestLessJitterSkipsAndRepeatsNoRetry(t *testing.T) {
 				}
 				return 0
 			})
-			if !d.predicts() {
+			if !v100.predicts {
 				d.requireDelivered(d.name, want)
 			}
 			require.NotContains(t, s.degraded(), "held")

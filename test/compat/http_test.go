@@ -128,13 +128,15 @@ func compareMetrics(t *testing.T, release version, was, is exercised) {
 		documented = slices.DeleteFunc(documented, func(name string) bool { return name == metric })
 	}
 	await(t, "documented metrics that the release does not show", "", func() string { return missing(documented, was.metrics()) })
-	metrics := was.metrics()
+	metrics := withoutRemoved(was.metrics())
 	await(t, "metrics changed or removed since the release", "", func() string { return missing(metrics, is.metrics()) })
 }
 
 func compareRoutes(t *testing.T, release version, was, is exercised) {
 	description := decodeYAML(t, was.get(api+"/openapi.yaml"))
-	requireKept(t, fields("", description), fields("", decodeYAML(t, is.get(api+"/openapi.yaml"))))
+	// No reschedule is answered with the optional field "replaced" any more. Other types keep that name.
+	described := slices.DeleteFunc(withoutRemoved(fields("", description)), func(fact string) bool { return strings.Contains(fact, ".Result.properties.replaced") })
+	requireKept(t, described, fields("", decodeYAML(t, is.get(api+"/openapi.yaml"))))
 
 	const listener, console = "service/app/http.go", "service/console/web/route.go"
 	routes := submatches(`"(GET /\S+)"`, release.file(t, listener), "")

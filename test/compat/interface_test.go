@@ -99,13 +99,12 @@ func (f flag) withdrawn() bool {
 	return !kept && slices.Contains([]string{"--max", "--group", "--target-group"}, f.long)
 }
 
-// A command may accept an old name that its help no longer lists, so every release is compared.
 func TestAPIKeepsCommandsAndFlags(t *testing.T) {
 	t.Parallel()
 	is := flags(t, current)
 	_, err := output("", current.binary, "dlq", "list", "--help", "--limit=many")
 	require.Error(t, err, "--help must not skip the parsing of other flags")
-	for _, release := range releases {
+	for _, release := range needReleases(t, lastRelease) {
 		t.Run(release.name, func(t *testing.T) {
 			was := slices.DeleteFunc(flags(t, release), flag.withdrawn)
 			require.Subset(t, was, []flag{
@@ -130,8 +129,8 @@ func TestAPIKeepsCommandsAndFlags(t *testing.T) {
 	}
 }
 
-// Users keep the file that a release printed, so every release is compared.
-func TestAPIKeepsConfigKeys(t *testing.T) { eachRelease(t, since("0.1.0"), compareKeys) }
+// Users keep the file that a release printed.
+func TestAPIKeepsConfigKeys(t *testing.T) { eachRelease(t, lastRelease, compareKeys) }
 
 // exampleSources matches the sources that the default configuration has as a comment.
 var exampleSources = regexp.MustCompile(`\nsources:(\n  #.*)+`)
@@ -199,9 +198,5 @@ func decodeYAML(t *testing.T, text string) (doc map[string]any) {
 
 // configurationPage returns the version's reference of configuration keys.
 func (v version) configurationPage(t *testing.T) string {
-	dir := "docs"
-	if v.since("0.3.0") {
-		dir = "docs/reference"
-	}
-	return v.file(t, filepath.Join(dir, "configuration.md"))
+	return v.file(t, "docs/reference/configuration.md")
 }

@@ -71,7 +71,7 @@ func compareCommands(t *testing.T, release version, was, is exercised) {
 	for _, command := range outputs {
 		// A command leaves out what a slow broker does not tell it in time, and may add a warning.
 		await(t, "changed or removed since the release", "", func() string {
-			kept := slices.DeleteFunc(withoutDegraded(was.printed(t, release, command)), isPauseWarning)
+			kept := slices.DeleteFunc(withoutRemoved(withoutDegraded(was.printed(t, release, command))), isPauseWarning)
 			return missing(kept, is.printed(t, current, command))
 		})
 	}
@@ -107,5 +107,5 @@ func TestAPIKeepsJSONFields(t *testing.T) {
 		}))
 		return all
 	}
-	requireKept(t, names(needReleases(t, lastRelease)[0]), names(current))
+	requireKept(t, withoutRemoved(names(needReleases(t, lastRelease)[0])), names(current))
 }

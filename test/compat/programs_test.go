@@ -12,8 +12,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/internal/testing/testproc"
 )
 
 // exampleFiles are the Go files that the manual links, beside examples/.
@@ -21,7 +19,7 @@ var exampleFiles = []string{"delay/example_test.go", "retry/example_test.go", "k
 
 func TestAPIOfGoBuildsTheLastReleasesPrograms(t *testing.T) {
 	release := needReleases(t, lastRelease)[0]
-	programs := documentedPrograms(t, testproc.Releases[release.rank].Commit)
+	programs := documentedPrograms(t, release.commit())
 	require.Contains(t, programs, "docs/guides/consumers-go.md/1/main.go")
 	require.Contains(t, programs, "examples/shop/shop_test.go")
 

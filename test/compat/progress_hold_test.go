@@ -30,25 +30,30 @@ func (d *deployment) requireRollbackHolds(partitions int) {
 // Release 1.0.0 allowed a rollback to a release without the progress topic, which then commits an ordinary hold. An operator
 // must still decide on it after the next upgrade.
 func TestHoldFromRollbackSurvivesNextUpgrade(t *testing.T) {
-	eachDelivery(t, before("0.3.0"), 1, func(t *testing.T, d *deployment, release version) {
+	eachDelivery(t, only("0.2.0"), 1, func(t *testing.T, d *deployment, release version) {
 		target := d.name + "-backlog"
-		want, backlog := d.scatter(target) // more overdue records than a commit can list as exceptions
-		s := d.start(needRelease(t, "1.0.0"), "run")
-		d.requireDelivered(d.name, want)
-		d.awaitRecords(1)
-		s.stop()
-		d.requireRollbackHolds(1)
-		d.broker.CreateTopic(target, 1, nil)
+		var backlog []string
+		d.stored(release, func() {
+			var want []string
+			want, backlog = d.scatter(target) // more overdue records than a commit can list as exceptions
+			s := d.start(otherRelease(t, "1.0.0"), "run")
+			d.requireDelivered(d.name, want)
+			d.awaitRecords(1)
+			s.stop()
+			d.requireRollbackHolds(1)
+			d.broker.CreateTopic(target, 1, nil)
 
-		s = d.start(release, "run")
-		s.awaitHold(true)
-		want = d.deliver(want, "rolled-back", 1)
-		s.stop()
+			s = d.start(release, "run")
+			s.awaitHold(true)
+			d.deliver(want, "rolled-back", 1)
+			s.stop()
+			d.emptyTarget()
+		}, &backlog)
 
-		s = d.start(current, "run")
+		s := d.start(current, "run")
 		s.awaitHold(true)
 		s.awaitProgress("exact")
-		d.deliver(want, "after", 1)
+		d.deliver(nil, "after", 1)
 		d.requireDelivered(target, nil)
 		d.accept(current, "send")
 		d.requireDelivered(target, backlog)

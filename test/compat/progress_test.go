@@ -28,12 +28,12 @@ func eachDelivery(t *testing.T, about releaseFilter, partitions int, test func(t
 	eachRelease(t, about, func(t *testing.T, release version) {
 		t.Run("at-least-once", func(t *testing.T) {
 			t.Parallel()
-			test(t, deploy(t, partitions, "").with("\nsources:", smallCommits), release)
+			test(t, release.deploy(t, partitions, "").with("\nsources:", smallCommits), release)
 		})
 		if release.since("0.2.0") {
 			t.Run("exactly-once", func(t *testing.T) {
 				t.Parallel()
-				test(t, deploy(t, partitions, "").with("\nsources:", smallCommits).exactlyOnce(), release)
+				test(t, release.deploy(t, partitions, "").with("\nsources:", smallCommits).exactlyOnce(), release)
 			})
 		}
 	})
@@ -119,26 +119,33 @@ func (s *server) awaitUnheld(pending int) {
 	s.requireMetadataAccepted()
 }
 
-// Releases before 0.3.0 have no progress topic.
+// Releases before 0.3.0 have no progress topic, and 1.1.0 is the last that can run without it.
 func TestProgressTopicIsUsedAfterUpgrade(t *testing.T) {
-	const partitions = 3
-	eachDelivery(t, before("0.3.0"), partitions, func(t *testing.T, d *deployment, release version) {
-		want, pending := d.scatter(later, later, later)
-		s := d.start(release, "run")
-		want = d.deliver(want, "before", partitions)
-		s.stop()
-		require.Equal(t, partitions, d.commits(predicted))
+	eachDelivery(t, func(v version) bool { return !v.since("0.3.0") || v.name == "1.1.0" }, 1, func(t *testing.T, d *deployment, release version) {
+		if release.since("0.3.0") {
+			release = release.predicting()
+		}
+		var pending int
+		d.stored(release, func() {
+			want, waiting := d.scatter(later)
+			pending = len(waiting)
+			s := d.start(release, "run")
+			d.deliver(want, "before", 1)
+			s.stop()
+			d.emptyTarget()
+		}, &pending)
+		require.Equal(t, 1, d.commits(predicted))
 
-		s = d.start(current, "run")
-		s.awaitUnheld(len(pending))
+		s := d.start(current, "run")
+		s.awaitUnheld(pending)
 		s.awaitProgress("exact")
-		d.awaitRecords(partitions) // Nothing was produced: an idle partition changes too.
+		d.awaitRecords(1) // Nothing was produced: an idle partition changes too.
 		s.stop()
 
 		// Predicted progress would not survive this rule change.
 		s = d.withOtherRules().start(current, "run")
-		s.awaitUnheld(len(pending))
-		d.deliver(want, "after", partitions)
+		s.awaitUnheld(pending)
+		d.deliver(nil, "after", 1)
 		s.stop()
 	})
 }

@@ -4,7 +4,9 @@ package compat
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	goflag "flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,24 +15,36 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testpostgres"
 	"delay-scheduler/internal/testing/testproc"
 )
 
+var record = goflag.String("record", "", "record what this release stores, such as 1.1.0, in place of testing the others")
+
 // version is a source tree and the scheduler built from it.
 type version struct {
-	name, dir, binary string
-	rank              int  // index in testproc.Releases; the current source tree ranks last
-	predicts          bool // the current source tree, run with the progress topic turned off
+	name, dir, binary string // A recorded release is built only to record it.
+	rank              int    // index in testproc.Releases; the current source tree ranks last
+	recorded          bool   // its data is in testdata/stored
+	predicts          bool   // it runs without the progress topic
 }
 
 // TestMain sets these variables.
 var (
-	releases   []version // those that TEST_RELEASES selects
-	current    version
-	predicting version
+	built   version // the last release, or the one to record
+	current version
 )
+
+func (v version) commit() string { return testproc.Releases[v.rank].Commit }
+
+// predicting returns the release with its progress topic turned off. No release after 1.1.0 allows that.
+func (v version) predicting() version {
+	v.predicts = true
+	return v
+}
 
 func rankOf(name string) int {
 	rank := slices.IndexFunc(testproc.Releases, func(r testproc.Release) bool { return r.Version == name })
@@ -55,29 +69,33 @@ func before(name string) releaseFilter { return func(v version) bool { return !v
 
 func only(name string) releaseFilter { return func(v version) bool { return v.rank == rankOf(name) } }
 
-func lastRelease(v version) bool { return v.rank == len(testproc.Releases)-1 }
+// lastRelease is the only one that runs. It may read what the current version wrote, and share a group with it.
+func lastRelease(v version) bool { return v.rank == len(testproc.Releases)-1 && !v.recorded }
 
-// needReleases returns the releases that a test is about. It skips the test if TEST_RELEASES leaves them all out.
+// needReleases returns the releases that a test is about: the last one, and those that have a recording for the test.
 func needReleases(t *testing.T, about releaseFilter) (found []version) {
 	t.Helper()
-	for _, release := range releases {
-		if about(release) {
-			found = append(found, release)
+	if *record != "" && !about(built) {
+		t.Skip("the test is not about the data of " + *record)
+	}
+	for rank, r := range testproc.Releases[:len(testproc.Releases)-1] {
+		v := version{name: r.Version, rank: rank, recorded: true}
+		if *record != "" || !about(v) {
+			continue
+		}
+		if _, err := os.Stat(v.recordings(t)); err == nil {
+			found = append(found, v)
+		} else if len(found) == 0 { // A later release needs a recording only if it stores something else.
+			t.Fatalf("%v: run make record-compat RELEASE=%s RUN=%s", err, v.name, t.Name())
 		}
 	}
-	if len(found) > 0 {
-		return found
+	if about(built) {
+		found = append(found, built)
 	}
-	if len(releases) == len(testproc.Releases) {
+	if len(found) == 0 {
 		t.Fatal("the test's filter matches no release")
 	}
-	t.Skip(testproc.EnvReleases + " leaves out the releases that this test is about")
-	return nil
-}
-
-func needRelease(t *testing.T, name string) version {
-	t.Helper()
-	return needReleases(t, only(name))[0]
+	return found
 }
 
 // eachRelease runs a test in parallel for the releases that it is about.
@@ -98,15 +116,12 @@ func eachMove(t *testing.T, about releaseFilter, test func(t *testing.T, from, t
 	})
 }
 
-// readsCurrent reports whether v must be able to read what the current version writes.
-func (v version) readsCurrent() bool { return v.rank >= len(testproc.Releases)-1 }
-
-// orCurrent returns v for a step that reads what the current version wrote, or the current version if v is too old for that.
+// orCurrent returns v for a step after stored, or the current version if v is only a recording.
 func (v version) orCurrent() version {
-	if v.readsCurrent() {
-		return v
+	if v.recorded {
+		return current
 	}
-	return current
+	return v
 }
 
 func older(from, to version) version {
@@ -118,6 +133,7 @@ func older(from, to version) version {
 
 func TestMain(m *testing.M) {
 	testkafka.Together(12) // All at once: the longest tests mostly wait.
+	goflag.Parse()
 	if err := buildVersions(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -134,34 +150,44 @@ func buildVersions() (err error) {
 	if current.dir, err = filepath.Abs("../.."); err != nil {
 		return err
 	}
-	selected, err := testproc.SelectedReleases()
+	built, err = buildRelease(cmp.Or(*record, testproc.Releases[len(testproc.Releases)-1].Version))
 	if err != nil {
 		return err
 	}
-	for _, r := range selected {
-		v := version{name: r.Version, rank: rankOf(r.Version)}
-		v.dir, v.binary, err = r.Build(context.Background())
-		if err != nil {
-			return err
-		}
-		releases = append(releases, v)
-	}
+	built.recorded = *record != ""
 	current.name = "current"
 	current.rank = len(testproc.Releases)
 	current.binary, err = testproc.BuildScheduler()
-	predicting = current
-	predicting.predicts = true
 	return err
+}
+
+func buildRelease(name string) (v version, err error) {
+	v = version{name: name, rank: rankOf(name)}
+	v.dir, v.binary, err = testproc.Releases[v.rank].Build(context.Background())
+	return v, err
+}
+
+// otherRelease builds a second release for a recording. Call it only in what stored skips.
+func otherRelease(t *testing.T, name string) version {
+	t.Helper()
+	v, err := buildRelease(name)
+	require.NoError(t, err)
+	return v
 }
 
 // output runs a program in dir and returns its standard output.
 func output(dir, program string, args ...string) (string, error) {
-	var stderr bytes.Buffer
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
+	cmd.Dir = dir
+	return outputOf(cmd)
+}
+
+func outputOf(cmd *exec.Cmd) (string, error) {
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, out, &stderr)
+		err = fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(cmd.Path), strings.Join(cmd.Args[1:], " "), err, out, &stderr)
 	}
 	return string(out), err
 }

@@ -16,21 +16,24 @@ import (
 // endReplayLeases saves waiting for the lease of a killed replay to end.
 func (d *deployment) endReplayLeases() {
 	d.t.Helper()
-	db := d.openStore("")
+	db := d.openStore()
 	_, err := db.Exec("update replay set alive = 0")
 	require.NoError(d.t, errors.Join(err, db.Close()))
 }
 
 func TestReplayKeepsItsMergesAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "")
-		want := d.deadLetters("Timeout", 1)
-		d.deadLetters("Timeout", 1)
-		s := d.start(from, "dlq", "run")
-		s.awaitIncidents(2)
-		s.stop()
-		id := decode[replay](t, d.cli(from, "dlq", "replay", d.name+"-dlq", "--yes", "-o", "json")).ID
-		d.requireDelivered(d.name, want)
+		d := from.deploy(t, 1, "")
+		var id string
+		d.stored(from, func() {
+			want := d.deadLetters("Timeout", 1)
+			d.deadLetters("Timeout", 1)
+			s := d.start(from, "dlq", "run")
+			s.awaitIncidents(2)
+			s.stop()
+			id = decode[replay](t, d.cli(from, "dlq", "replay", d.name+"-dlq", "--yes", "-o", "json")).ID
+			d.requireDelivered(d.name, want)
+		}, &id)
 
 		require.Subset(t, d.answer(to, "dlq", "replays", "show", id), []string{".sent = 2", ".merged = 1"})
 	})
@@ -40,19 +43,24 @@ func TestReplayKeepsItsMergesAfterUpgradeAndRollback(t *testing.T) {
 func TestReplayStaysInDoubtAfterUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.6.0"), func(t *testing.T, from, to version) {
 		const n = 200
-		d := deploy(t, 2, "")
-		d.deadLetters("Timeout", n)
-		s := d.start(from, "dlq", "run")
-		s.awaitIncidents(n)
-		half := d.killReplay(from, s, "", d.name+"-dlq", n)
-		s.stop()
-		d.endReplayLeases()
-		d.deleteGroup(d.name + ".replay")
-
-		for _, v := range []version{from, to} {
-			_, err := output("", v.binary, "dlq", "replay", "--resume", half.ID, "--yes", "-c", d.config)
+		d := from.deploy(t, 2, "")
+		var half replay
+		requireInDoubt := func(v version) {
+			_, err := d.try(v, "dlq", "replay", "--resume", half.ID, "--yes")
 			require.ErrorContains(t, err, "--resume "+half.ID+" --again", v.name)
 		}
+		d.stored(from, func() {
+			d.deadLetters("Timeout", n)
+			s := d.start(from, "dlq", "run")
+			s.awaitIncidents(n)
+			half = d.killReplay(from, s, d.name+"-dlq", n)
+			s.stop()
+			d.endReplayLeases()
+			d.deleteGroup(d.name + ".replay")
+
+			requireInDoubt(from)
+		}, &half)
+		requireInDoubt(to)
 		require.Len(t, d.committedRecords(d.name), n/2)
 
 		done := decode[replay](t, d.cli(to, "dlq", "replay", "--resume", half.ID, "--again", "--yes", "-o", "json"))

@@ -62,23 +62,27 @@ func TestRescheduledDueTimeSurvivesRollback(t *testing.T) {
 
 func TestRescheduledCopyKeepsDueTimeIDAndAuthor(t *testing.T) {
 	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 1, "")
-		d.cli(from, "targets", "pause", d.name)
-		d.pendingIn(1) // keeps the overdue original above the committed offset
-		original := d.delayed(0, "postponed", 0)
-		d.produce(original)
-		s := d.start(from, "run")
-		s.awaitProgress("exact")
-		d.changePending(from, "reschedule", "--key", "postponed", "--delay", "1h", "--by", "anna", "--reason", "stock-taking")
-		s.stop()
+		d := from.deploy(t, 1, "")
+		var postponed original
+		d.stored(from, func() {
+			d.cli(from, "targets", "pause", d.name)
+			d.pendingIn(1) // keeps the overdue original above the committed offset
+			r := d.delayed(0, "postponed", 0)
+			d.produce(r)
+			postponed = original{position(r), r.Timestamp.UnixMilli()}
+			s := d.start(from, "run")
+			s.awaitProgress("exact")
+			d.changePending(from, "reschedule", "--key", "postponed", "--delay", "1h", "--by", "anna", "--reason", "stock-taking")
+			s.stop()
+		}, &postponed)
 		d.requireHeaderWritten("delay-rescheduled")
 		d.requireHeaderWritten("delay-change")
-		shown := strings.Join(d.requireSameAnswer(older(from, to), "pending", "show", position(original)), "\n")
+		shown := strings.Join(d.requireSameAnswer(older(from, to), "pending", "show", postponed.Position), "\n")
 		require.Contains(t, shown, `.by = "anna"`)
 		require.Contains(t, shown, `.reason = "stock-taking"`)
 
-		d.cli(from, "targets", "resume", d.name)
-		s = d.start(to, "run")
+		d.cli(from.orCurrent(), "targets", "resume", d.name)
+		s := d.start(to, "run")
 		want := d.deliver(nil, "after", 1)
 		s.awaitUnheld(2)
 		s.awaitProgress("exact")
@@ -88,7 +92,7 @@ func TestRescheduledCopyKeepsDueTimeIDAndAuthor(t *testing.T) {
 		d.requireDelivered(d.name, append(want, "postponed"))
 		s.stop()
 		got := testkafka.ReadAll(t, d.broker, d.name, len(want)+1, timeout)[len(want)]
-		require.Equal(t, fmt.Sprint(position(original), "/", original.Timestamp.UnixMilli()), header(got, "delay-id"))
+		require.Equal(t, fmt.Sprint(postponed.Position, "/", postponed.Due), header(got, "delay-id"))
 		require.Empty(t, header(got, "delay-change"))
 	})
 }

@@ -3,54 +3,115 @@
 package compat
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/testing/testkafka"
 )
 
 func TestUpgradeFromLastReleaseDeliversEachRecordOnce(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) { roll(t, release, current) })
+	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(release, current) })
+}
+
+// The members of the release keep progress.enabled: false until they are replaced.
+func TestUpgradeWithoutProgressTopicDeliversEachRecordOnce(t *testing.T) {
+	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(release.predicting(), current) })
 }
 
 func TestRollbackToLastReleaseDeliversEachRecordOnce(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) { roll(t, current, release) })
+	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(current, release) })
 }
 
-// roll replaces a member by one of another version, with a backlog behind a pause and a running schedule.
-func roll(t *testing.T, from, to version) {
-	const partitions = 3 // With the retry partition, each member gets two.
-	d := deploy(t, partitions, "").with("\nsources:", smallCommits).exactlyOnce().withSchedules()
+// rolledPartitions gives each of three members two partitions, with the one of the retry topic.
+const rolledPartitions = 5
+
+// roll restarts three members, one at a time, as the next version. Records fall due all the time, a backlog waits behind a
+// pause, and a schedule runs.
+func (d *deployment) roll(from, to version) {
+	t := d.t
+	d = d.withSchedules()
 	paused := d.name + "-paused"
 	d.broker.CreateTopic(paused, 1, nil)
 	d.cli(from, "targets", "pause", paused)
 	ticks := d.setTick(from, "all")
 	want, backlog := d.scatter(paused, paused, paused)
-	first := d.start(from, "run")
+	members := []*server{d.start(from, "run"), d.start(from, "run"), d.start(from, "run")}
 	d.requireDelivered(d.name, want)
-	d.awaitRecords(partitions)
+	if from.keepsExactProgress() {
+		d.awaitRecords(3)
+	}
 	d.requireEveryTick(ticks)
 
-	second := d.start(to, "run")
-	await(t, "the second member has a delay partition", true, func() bool { return second.pending() > 0 })
-	first.awaitProgress("exact")
-	second.awaitProgress("exact")
-	want = d.deliver(want, "mixed", partitions)
-	first.requireMetadataAccepted()
-
-	first.stop()
-	want = d.deliver(want, "after", partitions)
+	stopLoad := d.load(rolledPartitions)
+	awaitWork := func(n int) {
+		d.awaitMembers(d.name, n)
+		delivered := d.endOf(d.name)
+		await(t, "more records are delivered", true, func() bool { return d.endOf(d.name) > delivered+200 })
+	}
+	awaitWork(len(members))
+	for i, old := range members {
+		old.requireMetadataAccepted()
+		old.stop()
+		awaitWork(len(members) - 1)
+		members[i] = d.start(to, "run")
+		await(t, "the new member has a delay partition", true, func() bool { return members[i].pending() > 0 })
+		awaitWork(len(members))
+	}
+	want = append(want, stopLoad()...)
+	d.requireDelivered(d.name, want)
 	d.requireEveryTick(ticks)
 	d.requireDelivered(paused, nil)
-	d.changeTarget(to, 1, "resume", paused)
+	for _, s := range members {
+		s.awaitProgress("exact")
+	}
+	d.awaitRecords(3) // those with the backlog
+
+	d.changeTarget(to, len(members), "resume", paused)
 	d.requireDelivered(paused, backlog)
-	require.NotContains(t, second.degraded(), "held")
-	second.requireMetadataAccepted()
-	second.stop()
+	for _, s := range members {
+		s.awaitUnheld(0)
+	}
+	for _, s := range members {
+		s.stop()
+	}
 	d.requireDelivered(d.name, want)
+	d.requireDelivered(paused, backlog)
 	d.requireDelivered(d.name+"-dlq", nil)
+}
+
+// load writes 200 records a second with delays of up to 2 s, until stop is called. stop returns their values.
+func (d *deployment) load(partitions int) (stop func() []string) {
+	client := testkafka.Client(d.t, d.broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	ctx, cancel := context.WithCancel(d.t.Context())
+	var written []string
+	var err error
+	var writer sync.WaitGroup
+	d.t.Cleanup(writer.Wait)
+	writer.Go(func() {
+		for err == nil && wait.Sleep(ctx, 50*time.Millisecond) {
+			var records []*kgo.Record
+			for i := len(written); len(records) < 10; i++ {
+				records = append(records, d.delayed(i%partitions, fmt.Sprint("load-", i), time.Duration(i*37%2000)*time.Millisecond))
+			}
+			err = client.ProduceSync(d.t.Context(), records...).FirstErr()
+			written = append(written, values(records)...)
+		}
+	})
+	return func() []string {
+		cancel()
+		writer.Wait()
+		require.NoError(d.t, err)
+		return written
+	}
 }
 
 // changingFacts matches the values of /v1/group that depend on the time of the request, and texts that may be reworded. The due

@@ -46,31 +46,35 @@ func (d *deployment) lastRuns(ticks string) (last map[string]int64, count map[st
 	return last, count
 }
 
-func TestRepairsAndFirstRunsSurviveRollingUpgradeAndRollback(t *testing.T) {
+func TestRepairsAndFirstRunsSurviveUpgrade(t *testing.T) {
 	eachRelease(t, only("1.0.0"), func(t *testing.T, release version) {
-		d := deploy(t, 2, "").exactlyOnce().withSchedules()
+		d := release.deploy(t, 2, "").exactlyOnce().withSchedules()
 		every := []string{"schedule-every", "1s"}
 		typo := []string{"schedule-cron", "0 24 * * *"}
 		monthly := func() []string {
-			return []string{"schedule-every", "30d", "schedule-start", strconv.FormatInt(time.Now().UnixMilli()-1000, 10)}
+			return []string{"schedule-every", "30d", "schedule-start", strconv.FormatInt(d.now().UnixMilli()-1000, 10)}
 		}
-		ticks := d.setTick(release, "all")
-		d.broker.CreateTopic(d.name+"-typo", 1, nil)
-		d.register("typo", append(every, "target-topic", d.name+"-typo")...)
-		d.register("paused", every...)
-		d.cli(release, "schedules", "pause", "paused", "--yes")
-		old := d.start(release, "run")
-		d.requireEveryTick(ticks)
-		d.register("stopped", every...)
-		d.register("stopped", typo...)
-		d.register("skipped", monthly()...)
-		d.requireEveryTick(ticks)
-		before := time.Now().UnixMilli()
-		d.requireEveryTick(ticks)
+		var ticks string
+		var before int64
+		d.stored(release, func() {
+			ticks = d.setTick(release, "all")
+			d.broker.CreateTopic(d.name+"-typo", 1, nil)
+			d.register("typo", append(every, "target-topic", d.name+"-typo")...)
+			d.register("paused", every...)
+			d.cli(release, "schedules", "pause", "paused", "--yes")
+			old := d.start(release, "run")
+			d.requireEveryTick(ticks)
+			d.register("stopped", every...)
+			d.register("stopped", typo...)
+			d.register("skipped", monthly()...)
+			d.requireEveryTick(ticks)
+			before = time.Now().UnixMilli()
+			d.requireEveryTick(ticks)
+			old.stop()
+		}, &ticks, &before)
 
 		s := d.start(current, "run")
 		d.requireEveryTick(ticks)
-		old.stop()
 		d.register("paused", every...)
 		d.register("typo", typo...)
 		d.register("invoice", monthly()...)
@@ -83,23 +87,19 @@ func TestRepairsAndFirstRunsSurviveRollingUpgradeAndRollback(t *testing.T) {
 			require.Less(t, last["stopped"], before)
 			require.Equal(t, []int{0, 0, 1}, []int{count["paused"], count["skipped"], count["invoice"]})
 			d.requireEveryTick(d.name + "-typo")
-			require.Equal(t, want, d.scheduleStates(release))
 			require.Equal(t, want, d.scheduleStates(current))
 		}
 		requireKept()
 
-		old = d.start(release, "run")
 		s.stop()
-		requireKept()
 		d.start(current, "run")
-		old.stop()
 		requireKept()
 		require.Contains(t, d.cli(current, "schedules", "show", "typo"), "was refused")
 		d.requireDelivered(d.name+"-dlq", []string{"stopped", "typo"})
 
-		d.cli(release, "schedules", "resume", "paused", "--yes")
+		d.cli(current, "schedules", "resume", "paused", "--yes")
 		d.register("paused", every...)
-		d.awaitRecord(d.name, "a run after the older release's resume", func(r *kgo.Record) bool { return string(r.Key) == "paused" })
+		d.awaitRecord(d.name, "a run after the resume", func(r *kgo.Record) bool { return string(r.Key) == "paused" })
 		require.Equal(t, "active", d.scheduleStates(current)["paused"])
 	})
 }

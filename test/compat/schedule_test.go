@@ -63,7 +63,7 @@ func (d *deployment) setTick(v version, missed string) (target string) {
 // requireEveryTick waits for a run that is not written yet, and requires that no run before it is missing or repeated.
 func (d *deployment) requireEveryTick(target string) {
 	d.t.Helper()
-	until := time.Now().Add(2 * time.Second).UnixMilli() // Runs are written 1.5 s ahead.
+	until := d.now().Add(2 * time.Second).UnixMilli() // Runs are written 1.5 s ahead.
 	var times []int64
 	d.awaitRecord(target, "a new run", func(r *kgo.Record) bool {
 		at, err := strconv.ParseInt(header(r, "schedule-time"), 10, 64)
@@ -95,26 +95,30 @@ func (d *deployment) scheduleCommitOf(partition int32) map[string]any {
 func TestSchedulesSurviveUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.3.0"), func(t *testing.T, from, to version) {
 		const missedAfter = 2 * time.Second
-		d := deploy(t, 1, "").exactlyOnce().withSchedules()
+		d := from.deploy(t, 1, "").exactlyOnce().withSchedules()
 		d = d.with("-schedule]", "-schedule], max_count: 3, missed_after: "+missedAfter.String())
-		d.setReport(from)
-		d.cli(from, "schedules", "pause", "report", "--yes")
-		ticks := d.setTick(from, "all")
-		d.setTick(from, "none")
-		refused := d.produce(d.record("-schedule", 0, "fourth", "target-topic", d.name, "schedule-every", "1s"))
-		s := d.start(from, "run")
-		d.requireEveryTick(ticks)
-		d.requireDelivered(d.name+"-dlq", refused)
-		s.stop()
-		written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
-		await(t, "the next run is missed", true, func() bool { return time.Since(written) > missedAfter+time.Second })
-		s = d.start(from, "run")
-		d.requireEveryTick(ticks)
-		s.stop()
+		var ticks string
+		var refused []string
+		d.stored(from, func() {
+			d.setReport(from)
+			d.cli(from, "schedules", "pause", "report", "--yes")
+			ticks = d.setTick(from, "all")
+			d.setTick(from, "none")
+			refused = d.produce(d.record("-schedule", 0, "fourth", "target-topic", d.name, "schedule-every", "1s"))
+			s := d.start(from, "run")
+			d.requireEveryTick(ticks)
+			d.requireDelivered(d.name+"-dlq", refused)
+			s.stop()
+			written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
+			await(t, "the next run is missed", true, func() bool { return time.Since(written) > missedAfter+time.Second })
+			s = d.start(from, "run")
+			d.requireEveryTick(ticks)
+			s.stop()
+		}, &ticks, &refused)
 		was := d.scheduleCommit()
 		require.Contains(t, d.requireSameReport(older(from, to)), `.schedule.state = "paused"`)
 
-		s = d.start(to, "run")
+		s := d.start(to, "run")
 		d.requireEveryTick(ticks)
 		s.stop()
 		is := d.scheduleCommit()
@@ -135,6 +139,7 @@ func TestSchedulesSurviveUpgradeAndRollback(t *testing.T) {
 // Producers have stored expressions of every dialect, also those that the commands now translate or refuse.
 func TestStoredCronExpressionsKeepTheirTimes(t *testing.T) {
 	t.Parallel()
+	release := needReleases(t, lastRelease)[0]
 	const count = 3000
 	r := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	d := deploy(t, 1, "").withSchedules()
@@ -160,7 +165,5 @@ func TestStoredCronExpressionsKeepTheirTimes(t *testing.T) {
 	require.Len(t, is.Schedules, count)
 	require.Greater(t, is.States["active"], count/3)
 	require.Greater(t, is.States["invalid"], count/10)
-	for _, release := range needReleases(t, since("0.3.0")) {
-		require.Equal(t, list(release), is)
-	}
+	require.Equal(t, list(release), is)
 }

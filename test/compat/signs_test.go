@@ -19,11 +19,11 @@ import (
 const signedPartitions = 2
 
 // withFastFailover runs a test in each delivery mode.
-func withFastFailover(t *testing.T, test func(d *deployment)) {
+func withFastFailover(t *testing.T, from version, test func(d *deployment)) {
 	for _, delivery := range []string{"at-least-once", "exactly-once"} {
 		t.Run(delivery, func(t *testing.T) {
 			t.Parallel()
-			d := deploy(t, signedPartitions, "").with("\nsources:", "\ndelivery: "+delivery+"\nsources:")
+			d := from.deploy(t, signedPartitions, "").with("\nsources:", "\ndelivery: "+delivery+"\nsources:")
 			d = d.with("group: {", "group: {fast_failover: true, session_timeout: 10m, rebalance_timeout: 1h, ")
 			test(d.with("  - {topics: ["+d.name+"-retry], retry: {}}\n", ""))
 		})
@@ -34,7 +34,7 @@ func withFastFailover(t *testing.T, test func(d *deployment)) {
 // member. Its session would outlast the test, so the second must have read its signs of life to evict it.
 func eachFailover(t *testing.T, test func(d *deployment, from, to version)) {
 	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
-		withFastFailover(t, func(d *deployment) { test(d, from, to) })
+		withFastFailover(t, from, func(d *deployment) { test(d, from, to) })
 	})
 }
 
@@ -89,21 +89,25 @@ func TestFastFailoverReadsPlaceholdersOfOtherVersion(t *testing.T) {
 // A crash leaves the signs in the commits, where the next version finds them.
 func TestCommitsWithSignsOfLifeSurviveUpgrade(t *testing.T) {
 	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
-		withFastFailover(t, func(d *deployment) {
+		withFastFailover(t, release, func(d *deployment) {
 			d = d.withSchedulePartitions(signedPartitions)
-			d.pendingIn(signedPartitions) // keeps each committed offset at 0, so only the commit's metadata prevents repeats
-			first := d.start(release, "run")
-			second := d.start(release, "run")
-			awaitShared(first, second, signedPartitions)
-			want := d.deliver(nil, "before", signedPartitions)
-			d.awaitDone(current, len(want)/signedPartitions)
-			restoreSchedules := d.saveSigns(d.name+"-schedules", d.name+"-schedule", isSignedSchedule)
-			restoreSources := d.saveSigns(d.name, d.name+"-delay", isSignedSource)
-			was := d.schedulesBegan()
-			first.stop()
-			second.stop()
-			restoreSchedules()
-			restoreSources()
+			var want []string
+			var was []any
+			d.stored(release, func() {
+				d.pendingIn(signedPartitions) // keeps each committed offset at 0, so only the commit's metadata prevents repeats
+				first := d.start(release, "run")
+				second := d.start(release, "run")
+				awaitShared(first, second, signedPartitions)
+				want = d.deliver(nil, "before", signedPartitions)
+				d.awaitDone(current, len(want)/signedPartitions)
+				restoreSchedules := d.saveSigns(d.name+"-schedules", d.name+"-schedule", isSignedSchedule)
+				restoreSources := d.saveSigns(d.name, d.name+"-delay", isSignedSource)
+				was = d.schedulesBegan()
+				first.stop()
+				second.stop()
+				restoreSchedules()
+				restoreSources()
+			}, &want, &was)
 
 			s := d.start(current, "run")
 			d.deliver(want, "after", signedPartitions)
@@ -118,14 +122,16 @@ func TestCommitsWithSignsOfLifeSurviveUpgrade(t *testing.T) {
 
 func TestPlaceholdersWithSignsOfLifeSurviveUpgrade(t *testing.T) {
 	eachRelease(t, since("0.4.0"), func(t *testing.T, release version) {
-		withFastFailover(t, func(d *deployment) {
+		withFastFailover(t, release, func(d *deployment) {
 			d = d.with("["+d.name+"-delay]", "["+d.name+"*-delay]")
-			first := d.start(release, "run")
-			second := d.start(release, "run")
-			restore := d.saveSigns(d.name, d.name+"-delay", isSignedPlaceholder)
-			first.stop()
-			second.stop()
-			restore()
+			d.stored(release, func() {
+				first := d.start(release, "run")
+				second := d.start(release, "run")
+				restore := d.saveSigns(d.name, d.name+"-delay", isSignedPlaceholder)
+				first.stop()
+				second.stop()
+				restore()
+			})
 
 			want := d.wave("first", signedPartitions)
 			s := d.start(current, "run")

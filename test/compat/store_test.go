@@ -41,12 +41,12 @@ func (d *deployment) deadLetters(class string, n int) []string {
 	return d.produce(records...)
 }
 
-// openStore opens the dead-letter store's database: SQLite if postgres is empty.
-func (d *deployment) openStore(postgres string) *sql.DB {
+// openStore opens the dead-letter store's database.
+func (d *deployment) openStore() *sql.DB {
 	d.t.Helper()
 	driver := "pgx"
-	source := postgres
-	if postgres == "" {
+	source := d.postgres
+	if d.postgres == "" {
 		driver = "sqlite"
 		source = filepath.Join(d.data, "dead-letters.db")
 	}
@@ -58,9 +58,9 @@ func (d *deployment) openStore(postgres string) *sql.DB {
 // storeSchemas has the version of the store's schema that each release writes.
 var storeSchemas = map[string]int{"0.1.0": 2, "0.2.0": 4, "0.3.0": 4, "0.4.0": 4, "0.5.0": 4, "0.6.0": 4, "0.7.0": 4, "0.8.0": 4, "0.9.0": 4, "1.0.0": 4, "1.1.0": 4}
 
-func (d *deployment) requireStoreSchema(release version, postgres string) {
+func (d *deployment) requireStoreSchema(release version) {
 	d.t.Helper()
-	db := d.openStore(postgres)
+	db := d.openStore()
 	defer db.Close()
 	var schema int
 	require.NoError(d.t, db.QueryRow("select max(version_id) from version").Scan(&schema))
@@ -68,13 +68,13 @@ func (d *deployment) requireStoreSchema(release version, postgres string) {
 }
 
 // lockStore keeps every process from recording a replay's progress until unlock is called.
-func (d *deployment) lockStore(postgres string) (unlock func()) {
+func (d *deployment) lockStore() (unlock func()) {
 	d.t.Helper()
 	lock := "begin; lock table replay in exclusive mode"
-	if postgres == "" {
+	if d.postgres == "" {
 		lock = fmt.Sprintf("pragma busy_timeout = %d; begin immediate", timeout.Milliseconds())
 	}
-	db := d.openStore(postgres)
+	db := d.openStore()
 	conn, err := db.Conn(d.t.Context())
 	require.NoError(d.t, err)
 	unlock = sync.OnceFunc(func() { require.NoError(d.t, errors.Join(conn.Close(), db.Close())) })
@@ -86,7 +86,7 @@ func (d *deployment) lockStore(postgres string) (unlock func()) {
 
 // killReplay kills a replay after it has sent half of n records and recorded at most a quarter in the store. Only the
 // progress that the replay committed to Kafka shows that the others were sent.
-func (d *deployment) killReplay(release version, s *server, postgres, group string, n int) (half replay) {
+func (d *deployment) killReplay(release version, s *server, group string, n int) (half replay) {
 	d.t.Helper()
 	// This precheck script waits after a quarter of the records while the file $GATE exists, and stalls after $HALF records.
 	// The resumed replay runs the same script without HALF set, so it does not stall.
@@ -104,7 +104,7 @@ func (d *deployment) killReplay(release version, s *server, postgres, group stri
 		}
 		return half.Sent
 	})
-	unlock := d.lockStore(postgres)
+	unlock := d.lockStore()
 	require.NoError(d.t, os.Remove(gate))
 	require.Len(d.t, testkafka.ReadAll(d.t, d.broker, d.name, n/2, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted())), n/2)
 	await(d.t, "completed batches", 1, func() int { // An earlier release refuses to resume an interrupted one.
@@ -125,7 +125,7 @@ func TestDLQStoreAndReplaySurviveUpgrade(t *testing.T) {
 	t.Parallel()
 	var cases sync.WaitGroup
 	defer cases.Wait()
-	for _, release := range releases {
+	for _, release := range needReleases(t, since("0.1.0")) {
 		cases.Go(func() { t.Run(release.name+"/sqlite", func(t *testing.T) { upgradeStore(t, release, "") }) })
 		cases.Go(func() {
 			t.Run(release.name+"/postgres", func(t *testing.T) { upgradeStore(t, release, testpostgres.Need(t)) })
@@ -135,25 +135,30 @@ func TestDLQStoreAndReplaySurviveUpgrade(t *testing.T) {
 
 func upgradeStore(t *testing.T, release version, postgres string) {
 	const replayed, total = 200, 230
-	d := deploy(t, 2, "store: "+strconv.Quote(postgres))
+	d := release.deploy(t, 2, "").withStore(postgres)
 	topic := d.name + "-dlq"
-	want := d.deadLetters("Timeout", replayed)
-	d.deadLetters("Declined", 20)
-	d.deadLetters("Invalid", 10)
-	s := d.start(release, "dlq", "run")
-	s.awaitIncidents(total)
+	var want []string
+	var groups map[string]string
+	var half replay
+	d.stored(release, func() {
+		want = d.deadLetters("Timeout", replayed)
+		d.deadLetters("Declined", 20)
+		d.deadLetters("Invalid", 10)
+		s := d.start(release, "dlq", "run")
+		s.awaitIncidents(total)
 
-	groups := map[string]string{}
-	for _, g := range decode[[]struct{ ID, Class string }](t, s.get(api+"/groups")) {
-		groups[g.Class] = g.ID
-	}
-	d.cli(release, "dlq", "resolve", topic, "--key", "Declined-1", "--yes", "--note", "paid by invoice")
-	d.cli(release, "dlq", "discard", topic, "--key", "Invalid-1", "--yes", "--note", "test order")
-	d.cli(release, "dlq", "ack", groups["Declined"], "--by", "on-call", "--note", "looking")
-	d.cli(release, "dlq", "silence", groups["Invalid"], "--for", "4h")
-	half := d.killReplay(release, s, postgres, groups["Timeout"], replayed)
-	s.stop()
-	d.requireStoreSchema(release, postgres)
+		groups = map[string]string{}
+		for _, g := range decode[[]struct{ ID, Class string }](t, s.get(api+"/groups")) {
+			groups[g.Class] = g.ID
+		}
+		d.cli(release, "dlq", "resolve", topic, "--key", "Declined-1", "--yes", "--note", "paid by invoice")
+		d.cli(release, "dlq", "discard", topic, "--key", "Invalid-1", "--yes", "--note", "test order")
+		d.cli(release, "dlq", "ack", groups["Declined"], "--by", "on-call", "--note", "looking")
+		d.cli(release, "dlq", "silence", groups["Invalid"], "--for", "4h")
+		half = d.killReplay(release, s, groups["Timeout"], replayed)
+		s.stop()
+	}, &want, &groups, &half)
+	d.requireStoreSchema(release)
 
 	answers := func(v version) (facts []string) {
 		all := "list --limit 0"
@@ -167,13 +172,13 @@ func upgradeStore(t *testing.T, release version, postgres string) {
 		}
 		return facts
 	}
-	was := answers(release)
+	was := d.recall(release, "dlq", func() []string { return answers(release) })
 	require.Subset(t, was, []string{`replays[0].state = "running"`, "replays[0].sent = 50", "replays[0].left = 150"})
 	requireKept(t, was, answers(current))
 
 	// The new version must resume reading at the stored offset, and add to the existing error groups.
 	d.deadLetters("Declined", 5)
-	s = d.start(current, "dlq", "run")
+	s := d.start(current, "dlq", "run")
 	s.awaitIncidents(total + 5)
 	require.Len(t, decode[[]any](t, s.get(api+"/groups")), len(groups))
 
@@ -196,7 +201,7 @@ func upgradeStore(t *testing.T, release version, postgres string) {
 	var answer string
 	await(t, "the killed replay's 30 s lease ends", false, func() bool {
 		var err error
-		answer, err = output("", current.binary, "dlq", "replay", "--resume", half.ID, "--yes", "-o", "json", "-c", d.config)
+		answer, err = d.try(current, "dlq", "replay", "--resume", half.ID, "--yes", "-o", "json")
 		if err != nil {
 			require.ErrorContains(t, err, "is running")
 		}
@@ -209,12 +214,15 @@ func upgradeStore(t *testing.T, release version, postgres string) {
 // A --scan replay uses no store and keeps its progress only in Kafka. The same command in the other version must resume there.
 func TestReplayWithoutDatabaseResumesAfterVersionChange(t *testing.T) {
 	eachMove(t, since("0.1.0"), func(t *testing.T, from, to version) {
-		d := deploy(t, 2, "")
-		want := d.deadLetters("Timeout", 20)
+		d := from.deploy(t, 2, "")
 		sent := func(v version, most string) int {
 			return decode[replay](t, d.cli(v, "dlq", "replay", d.name+"-dlq", "--scan", "--again", "--max", most, "--yes", "-o", "json")).Sent
 		}
-		require.Equal(t, 12, sent(from, "12"))
+		var want []string
+		d.stored(from, func() {
+			want = d.deadLetters("Timeout", 20)
+			require.Equal(t, 12, sent(from, "12"))
+		}, &want)
 		require.Equal(t, 8, sent(to, "0"))
 		d.requireDelivered(d.name, want)
 	})

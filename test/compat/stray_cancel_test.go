@@ -13,13 +13,13 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 )
 
-// The record waits under the old release. After its repair, that release must read the control record and a search request.
+// The record waits under the last release. After its repair, that release must read the control record and a search request.
 func TestRepairedCancelSurvivesUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	v100 := needRelease(t, "1.0.0")
+	release := needReleases(t, lastRelease)[0]
 	d := deploy(t, 2, "")
 	testkafka.SetTopicConfig(t, d.broker, d.name+"-delay", "message.timestamp.type", "LogAppendTime")
-	s := d.start(v100, "run")
+	s := d.start(release, "run")
 	want := d.wave("before", 2)
 	d.requireDelivered(d.name, want)
 	timer := named(d.delayed(0, "paid", time.Hour), "close")
@@ -29,8 +29,8 @@ func TestRepairedCancelSurvivesUpgradeAndRollback(t *testing.T) {
 	await(t, "a second has passed", true, func() bool { return time.Since(written) > 1100*time.Millisecond })
 	cancel := d.record("-delay", 1, "cancel", "delay-cancel", "close")
 	cancel.Key = timer.Key
-	d.produce(cancel)
 	s.stop()
+	d.produce(cancel)
 
 	s = d.start(current, "run")
 	want = append(want, d.wave("upgraded", 2)...)
@@ -42,7 +42,7 @@ func TestRepairedCancelSurvivesUpgradeAndRollback(t *testing.T) {
 		{Key: string(request.Headers[0].Key), Value: request.Headers[0].Value},
 	}})
 
-	s = d.start(v100, "run")
+	s = d.start(release, "run")
 	d.requireDelivered(d.name, append(want, d.wave("after", 2)...))
 	await(t, "pending records", 1, s.pending)
 	require.NotContains(t, s.degraded(), "missed_cancel")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -18,17 +17,15 @@ import (
 // The data directory of release 0.3.0 lacks the file test-clock.
 func TestTestClockOpensOldDevData(t *testing.T) {
 	eachRelease(t, only("0.3.0"), func(t *testing.T, release version) {
-		data, broker, addr := t.TempDir(), freeAddr(t), freeAddr(t)
-		args := []string{"dev", "--data", data, "--listen", broker, "--http", addr, "--set", "http.token=" + token}
-		withClock := append([]string{"dev", "--test-clock"}, args[1:]...)
-		d := &deployment{t: t, broker: devBroker{addr: broker}, name: "orders", config: filepath.Join(data, "dev-config.yaml")}
+		d := release.deployDev(t)
+		d.stored(release, func() {
+			s := d.start(release)
+			d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
+			await(t, "pending records", 2, s.pending)
+			s.stop()
+		})
 
-		s := serve(t, release, addr, args...)
-		d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
-		await(t, "pending records", 2, s.pending)
-		s.stop()
-
-		s = serve(t, current, addr, withClock...)
+		s := d.start(current, "--test-clock", "--set", "http.token="+token)
 		var answer string
 		await(t, "the step", http.StatusOK, func() (status int) {
 			status, answer = s.request(http.MethodPost, "/v1/dev/advance", `{"by":"2h"}`)
@@ -37,31 +34,17 @@ func TestTestClockOpensOldDevData(t *testing.T) {
 		requireKept(t, []string{".offset_ms = 7.2e+06", `.sent[0].topic = "orders"`, ".sent[0].count = 1"}, contents("", decode[any](t, answer)))
 		s.stop()
 
-		s = serve(t, current, addr, withClock...)
+		s = d.start(current, "--test-clock", "--set", "http.token="+token)
 		await(t, "pending records", 1, s.pending)
-		require.Contains(t, current.run(t, "dev", "advance", "1h", "-c", d.config, "--set", "http.token="+token), "orders")
+		require.Contains(t, d.cli(current, "dev", "advance", "1h", "--set", "http.token="+token), "orders")
 		d.requireDelivered(d.name, []string{"first", "second"})
 		s.stop()
 	})
 }
 
-// devWithClock is "scheduler dev --test-clock" on a data directory, for either version to run on.
-type devWithClock struct {
-	*deployment
-	addr string // of the HTTP server
-}
-
-func newDevWithClock(t *testing.T) devWithClock {
-	t.Helper()
-	d := &deployment{t: t, broker: devBroker{addr: freeAddr(t)}, name: "orders", data: t.TempDir()}
-	d.config = filepath.Join(d.data, "dev-config.yaml")
-	return devWithClock{deployment: d, addr: freeAddr(t)}
-}
-
-func (d devWithClock) serve(v version, flags ...string) *server {
+func (d dev) startWithClock(v version, flags ...string) *server {
 	d.t.Helper()
-	args := []string{"dev", "--test-clock", "--data", d.data, "--listen", d.broker.Addrs()[0], "--http", d.addr}
-	s := serve(d.t, v, d.addr, append(args, flags...)...)
+	s := d.start(v, append(flags, "--test-clock")...)
 	// Steps are refused until the line is printed, which can be after the process is ready.
 	await(d.t, "dev has printed its addresses", true, func() bool { return strings.Contains(s.Output(), d.config) })
 	return s
@@ -71,7 +54,7 @@ func (d devWithClock) serve(v version, flags ...string) *server {
 var newSettings = regexp.MustCompile(`(?m)^ +(overdue_order: .*|carry: auto|integers: auto|topics: \[\])\n`)
 
 // shareFile makes the file that dev has written readable for a release's commands.
-func (d devWithClock) shareFile() {
+func (d dev) shareFile() {
 	d.t.Helper()
 	text, err := os.ReadFile(d.config)
 	require.NoError(d.t, err)
@@ -81,16 +64,18 @@ func (d devWithClock) shareFile() {
 // The commands take the clock and the token from the data directory, so where possible each is of the version that is not running.
 func TestTestClockSurvivesUpgradeAndRollback(t *testing.T) {
 	eachMove(t, since("0.4.0"), func(t *testing.T, from, to version) {
-		d := newDevWithClock(t)
-		s := d.serve(from)
-		d.shareFile()
-		d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
-		d.cli(to, "dev", "advance", "2h")
-		d.cli(to, "send", "--topic", "orders-delay", "--target", d.name, "--delay", "2h", "third")
-		d.requireDelivered(d.name, []string{"first"})
-		s.stop()
+		d := from.deployDev(t)
+		d.stored(from, func() {
+			s := d.startWithClock(from)
+			d.shareFile()
+			d.produce(d.delayed(0, "first", time.Hour), d.delayed(0, "second", 3*time.Hour))
+			d.cli(to, "dev", "advance", "2h")
+			d.cli(to, "send", "--topic", "orders-delay", "--target", d.name, "--delay", "2h", "third")
+			d.requireDelivered(d.name, []string{"first"})
+			s.stop()
+		})
 
-		s = d.serve(to)
+		s := d.startWithClock(to)
 		d.shareFile()
 		require.Subset(t, d.answer(from.orCurrent(), "dev", "advance", "1h"), []string{".offset_ms = 1.08e+07", ".sent[0].count = 1"})
 		d.requireDelivered(d.name, []string{"first", "second"})
@@ -114,8 +99,8 @@ func TestAPIKeepsDevRoutesAndOutput(t *testing.T) {
 
 // devInterface lists the JSON fields that "scheduler dev" prints, and the statuses, fields and error codes of its routes.
 func devInterface(t *testing.T, v version) []string {
-	d := newDevWithClock(t)
-	s := d.serve(v, "-o", "json", "--set", "http.token="+token)
+	d := v.deployDev(t)
+	s := d.startWithClock(v, "-o", "json", "--set", "http.token="+token)
 	printed := submatches(`(?m)^(\{"brokers":.*)$`, s.Output(), "")
 	require.Len(t, printed, 1)
 	facts := fields("dev ", decode[any](t, printed[0]))

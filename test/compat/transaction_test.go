@@ -43,30 +43,33 @@ func holdTransactions(broker *testkafka.FakeCluster) (held func() bool, release 
 // The open transaction would not time out during the test, so the next version must abort it through its transactional id.
 func TestOpenTransactionIsAbortedAfterVersionChange(t *testing.T) {
 	eachMove(t, since("0.2.0"), func(t *testing.T, from, to version) {
-		broker := testkafka.Fake(t)
-		d := deployOn(t, broker, 1, "")
+		d := from.deployFake(t, 1, "")
 		run := []string{"run", "--set", "delivery=exactly-once", "--set", "transaction.timeout=" + (5 * timeout).String()}
-		// The commit of these retries is trusted only if both versions give the rules the same fingerprint.
-		d.produce(d.delayed(0, "pending", time.Hour), d.record("-retry", 0, "pending", "delay-ms", "3600000"))
-		var retries []*kgo.Record
-		for i := range 20 {
-			retries = append(retries, d.record("-retry", 0, fmt.Sprint("retry-", i), "retry-count", "1"))
-		}
-		want := append(d.produce(retries...), d.wave("before", 1)...)
-		s := d.start(from, run...)
-		d.requireDelivered(d.name, want)
+		var want, open []string
+		d.stored(from, func() {
+			// The commit of these retries is trusted only if both versions give the rules the same fingerprint.
+			d.produce(d.delayed(0, "pending", time.Hour), d.record("-retry", 0, "pending", "delay-ms", "3600000"))
+			var retries []*kgo.Record
+			for i := range 20 {
+				retries = append(retries, d.record("-retry", 0, fmt.Sprint("retry-", i), "retry-count", "1"))
+			}
+			want = append(d.produce(retries...), d.wave("before", 1)...)
+			s := d.start(from, run...)
+			d.requireDelivered(d.name, want)
 
-		held, release := holdTransactions(broker)
-		open := d.wave("open", 1)
-		await(t, "a request to commit", true, held)
-		s.Kill()
-		await(t, "connections of the killed process", 0, broker.Proxy(0).Connections)
-		release()
-		uncommitted := testkafka.ReadAll(t, broker, d.name, len(want)+1, timeout)
-		require.Greater(t, len(uncommitted), len(want))
-		d.requireDelivered(d.name, want)
+			broker := d.fake()
+			held, release := holdTransactions(broker)
+			open = d.wave("open", 1)
+			await(t, "a request to commit", true, held)
+			s.Kill()
+			await(t, "connections of the killed process", 0, broker.Proxy(0).Connections)
+			release()
+			uncommitted := testkafka.ReadAll(t, broker, d.name, len(want)+1, timeout)
+			require.Greater(t, len(uncommitted), len(want))
+			d.requireDelivered(d.name, want)
+		}, &want, &open)
 
-		s = d.start(to, run...)
+		s := d.start(to, run...)
 		d.requireDelivered(d.name, append(append(want, open...), d.wave("after", 1)...))
 		await(t, "pending records", 2, s.pending)
 		s.requireMetadataAccepted()

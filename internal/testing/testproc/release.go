@@ -12,7 +12,7 @@ import (
 // Release is a released version of the scheduler and its git commit.
 type Release struct{ Version, Commit string }
 
-// Releases lists every release, oldest first. The tests in test/compat run against each one, so add a row for a new release.
+// Releases lists every release, oldest first. test/compat runs the last one, and has recordings of the others.
 var Releases = []Release{
 	{"0.1.0", "017c4923b76b85e0b59bdafa63bbdc57658cdf7e"},
 	{"0.2.0", "9de9c62bf09bd91dfba4a40f8b8361517bae0671"},
@@ -25,21 +25,6 @@ var Releases = []Release{
 	{"0.9.0", "c5004e6a14baa30ad3c7a3e714e06b4519f90e67"},
 	{"1.0.0", "feb1a071d8a1f759c9943bab03c56635c277c60d"},
 	{"1.1.0", "823c97bc6396df39c37271bb0f6b891a6e55f02e"},
-}
-
-// EnvReleases limits the compatibility tests to the last release if its value is "last".
-const EnvReleases = "TEST_RELEASES"
-
-// SelectedReleases returns the releases that EnvReleases selects, oldest first.
-func SelectedReleases() ([]Release, error) {
-	switch value := os.Getenv(EnvReleases); value {
-	case "":
-		return Releases, nil
-	case "last":
-		return Releases[len(Releases)-1:], nil
-	default:
-		return nil, fmt.Errorf(`select releases: %s is %q: set it to "last", or leave it empty for all releases`, EnvReleases, value)
-	}
 }
 
 // Build extracts the release from the git history and builds its scheduler. It returns the source
@@ -61,6 +46,9 @@ func (r Release) Build(ctx context.Context) (dir, binary string, err error) {
 		}
 	}
 	binary = filepath.Join(dir, "bin", "scheduler-"+r.Version)
+	if _, err := os.Stat(binary); err == nil {
+		return dir, binary, nil
+	}
 	return dir, binary, runIn(ctx, dir, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", binary, "./cmd/scheduler")
 }
 

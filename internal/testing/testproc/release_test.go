@@ -14,16 +14,3 @@ func TestReleaseMissingFromGitHistorySuggestsGitFetch(t *testing.T) {
 	require.ErrorContains(t, err, "find release 0123456 in git history (in a shallow clone, run `git fetch --unshallow`)")
 	require.NoDirExists(t, dir)
 }
-
-func TestEnvironmentSelectsAllReleasesOrTheLast(t *testing.T) {
-	for value, want := range map[string][]Release{"": Releases, "last": {Releases[len(Releases)-1]}} {
-		t.Setenv(EnvReleases, value)
-		got, err := SelectedReleases()
-		require.NoError(t, err)
-		require.Equal(t, want, got)
-	}
-
-	t.Setenv(EnvReleases, "latest")
-	_, err := SelectedReleases()
-	require.ErrorContains(t, err, `TEST_RELEASES is "latest": set it to "last"`)
-}
