@@ -28,8 +28,7 @@ func (s *sender) cutAtExpiry(store *pendingstore.Store, l *pendingstore.Lane, ba
 	return batch, expired
 }
 
-// offerExpired sends expired records to the DLQ. They still count as records of their target's queue, because commits track
-// progress for each queue.
+// offerExpired sends expired records to the DLQ. They stay in their target's lane until they are acknowledged.
 func (s *sender) offerExpired(store *pendingstore.Store, l *pendingstore.Lane, batch []bucket.Entry, boot time.Duration) (accepted int) {
 	for i := range batch {
 		if e := &batch[i]; !e.Message.Refused() {

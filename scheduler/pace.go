@@ -20,10 +20,9 @@ type Pace interface {
 // pacedLane adapts a Pace to admission.Pacer. It ignores the time that it is given and reads the clock, because the process may
 // have been paused since then and lost its share of the rate limit.
 type pacedLane struct {
-	pace   Pace
-	lane   *pendingstore.Lane
-	limits *limits
-	clock  *Clock
+	pace  Pace
+	lane  *pendingstore.Lane
+	clock *Clock
 
 	taken int
 	again time.Duration
@@ -34,7 +33,6 @@ var _ admission.Pacer = (*pacedLane)(nil)
 func (p *pacedLane) Take(_ string, n int, _ time.Duration) (admitted int, paused bool, rate float64) {
 	var limit Limit
 	p.taken, limit, p.again = p.pace.Take(n, p.lane.Waiting(), p.clock.Boot())
-	p.limits.seen = p.limits.seen || limit != Limit{}
 	if p.taken == n {
 		p.again = 0
 	}
