@@ -80,7 +80,8 @@ func (c *canceller) apply(store *pendingstore.Store, rec *delay.Record, e delay.
 // main reader still processes the same record later.
 func (c *canceller) applyAhead(store *pendingstore.Store, rec *delay.Record, s *scan) {
 	c.scannedBelow = max(c.scannedBelow, rec.Offset+1)
-	e := c.effectOf(store.Offsets(), rec, true)
+	c.markNulls(store.Offsets(), rec, true)
+	e := c.parser.EffectOf(rec)
 	name := store.NameOf(rec, e)
 	if e.Copy && c.copies.applyAhead(store, rec, name, s) {
 		return

@@ -37,9 +37,9 @@ func (in *intake) beginStrict(offsets *offset.Tracker, from int64) {
 	in.parser.StrictFrom(offsets.Readings().StrictFrom())
 }
 
-// effectOf returns whether a record cancels or replaces earlier records. If a header has a null value, it also tells the offset
-// tracker whether that header counted as absent, so that later owners read the record the same way.
-func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool) delay.Effect {
+// markNulls tells the offset tracker whether a header with a null value counted as absent, so that later owners read the record
+// the same way.
+func (sc *scope) markNulls(offsets *offset.Tracker, rec *delay.Record, ahead bool) {
 	switch {
 	case !delay.HasNull(rec.Headers):
 	case sc.parser.KeepsNulls(rec):
@@ -52,7 +52,6 @@ func (sc *scope) effectOf(offsets *offset.Tracker, rec *delay.Record, ahead bool
 			offsets.MarkExtended()
 		}
 	}
-	return sc.parser.EffectOf(rec)
 }
 
 // scopeName returns the value of the setting sources[].names that corresponds to perKey.
