@@ -158,6 +158,8 @@ func (c *canceller) control(store *pendingstore.Store, control int64, listed []i
 		// A record to cancel that has not been read yet counts as pending: it will be cancelled before anything can send it.
 		isPending := store.Cancel(at) || at >= offsets.Next() && !offsets.IsRejected(at)
 		switch deleted := offsets.CancelDeleted(at); {
+		case isPending && offsets.IsUnsure(at): // It may have been delivered under other rules.
+			outcomes[i] = offset.InFlight
 		case isPending && !moved[at]:
 			cancelled++
 		// Kafka has deleted the record, and it may have been sent, so do not confirm the cancel. Later copies of it are rejected.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/offset"
 )
 
 // requireSafeForRollback checks a commit that still depends on a predicted one. Release 1.1.0 ignores the segments of a commit in
@@ -154,6 +155,17 @@ func TestCopyOfPossiblySentRecordIsRejected(t *testing.T) {
 		w.restoreDelay()
 		w.start()
 		w.finish()
+	})
+}
+
+func TestCancelOfPossiblySentRecordIsNotConfirmed(t *testing.T) {
+	withUpgradeIn(t, "source-delay", true, func(t *testing.T, w *upgrade) {
+		w.ladder(2 * time.Second)
+		w.start()
+		w.after(time.Second)
+		control := w.control(2800)
+		w.after(2 * time.Second)
+		require.Equal(t, []offset.Outcome{offset.InFlight}, w.receipt(control, 1))
 	})
 }
 
