@@ -43,7 +43,7 @@ func TestRetentionIsPlannedForAtMost90DaysIfLongerDelaysAreCarried(t *testing.T)
 
 func TestLowestSafeRetentionCovers90DaysAndEveryPendingDelay(t *testing.T) {
 	t.Parallel()
-	a := newAged(t, 2000*oneDay)
+	a := newAged(t, 97*oneDay)
 	require.Equal(t, (1837 * oneDay).Milliseconds(), a.await(a.config("max_delay: 1830d, carry: false"), isSafe).LowestSafe)
 	config := a.config("max_delay: 1830d")
 	require.Equal(t, (97 * oneDay).Milliseconds(), a.await(config, isSafe).LowestSafe)
@@ -52,6 +52,7 @@ func TestLowestSafeRetentionCovers90DaysAndEveryPendingDelay(t *testing.T) {
 	start(t, "run", "-c", config)
 
 	require.Equal(t, (372 * oneDay).Milliseconds(), a.await(config, isSafe).LowestSafe)
+	require.Contains(t, a.retention(config).Stdout, "need not be raised")
 }
 
 func TestDevAcceptsDelaysOfFiveYears(t *testing.T) {

@@ -178,6 +178,8 @@ func nextRetentionStep(f retention.Facts, margin time.Duration) string {
 		return "To lower the retention, add --to with any value from " + retention.Text(2*margin) + ". Below the lowest safe value the command makes steps, and waits after each until the scheduler has carried the older records."
 	case f.Lowers(lowest):
 		return "To lower the retention, add --to with any value from " + retention.Text(lowest) + ". For less, " + retention.ForLess + "."
+	case f.CarryAuto && f.Delay > f.Retention:
+		return "The retention need not be raised if scheduler check passes, because longer delays are carried. To lower it, first set carry: true on the source."
 	}
 	return "The retention cannot be lowered now. First " + retention.ForLess + "."
 }

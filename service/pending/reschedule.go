@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // A reschedule appends a copy of the record with the new due time. The scheduler that owns the partition accepts the copy
@@ -215,8 +216,8 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		rec.Headers = out.Headers
 		req := c.p.judgeUnlisted(parser, &rec)
 		if req.Refusal != nil && req.Refusal.Reason == delay.ReasonDelayOutOfRange {
-			return fmt.Sprintf("the new time is more than max_delay (%v) after the record was first produced: choose an earlier time, "+
-				"raise sources[].max_delay, or have its producer write it again", c.p.source.Rules.MaxDelay)
+			return fmt.Sprintf("the new time is more than max_delay (%s) after the record was first produced: choose an earlier time, "+
+				"raise sources[].max_delay, or have its producer write it again", preflight.Long(c.p.source.Rules.MaxDelay))
 		}
 		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
 			return "with the new time, the record would be dead-lettered: " + c.p.source.MaskedDetail(&rec, ref)

@@ -173,7 +173,7 @@ func TestRescheduleIsRefusedIfNoCopyIsAccepted(t *testing.T) {
 		says         string
 	}{
 		"no scheduler": {func(o *fakeOwner) { o.f.stableGroup = noMember }, 0, time.Nanosecond, "start one"},
-		"max_delay":    {func(*fakeOwner) {}, 30 * time.Hour, 0, "max_delay (48h0m0s) after the record was first produced: choose an earlier time"},
+		"max_delay":    {func(*fakeOwner) {}, 30 * time.Hour, 0, "max_delay (2d) after the record was first produced: choose an earlier time"},
 		"all rejected": {func(o *fakeOwner) { o.InFlight = true }, 0, 0, "keeps rejecting"},
 	} {
 		t.Run(name, func(t *testing.T) {
