@@ -51,3 +51,20 @@ func TestPostponementWarnsIfSchedulerRefusesOtherRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestListWarnsThatSchedulerWithOtherRulesMayAcceptRefusedRecord(t *testing.T) {
+	f := newFixture(t, testkafka.Fake(t), nil)
+	notes := func(differs uint64) string {
+		f.commit(offset.New(offset.Options{TopicID: f.id(), Fingerprint: f.sources.Of(f.topic).Fingerprint ^ differs}))
+		l, err := f.List(t.Context(), Query{}, nil)
+		require.NoError(t, err)
+		return strings.Join(l.Basis.Notes, "\n")
+	}
+	f.produce(f.delayed("", "valid", time.Hour))
+	require.Empty(t, notes(1<<32))
+
+	f.produce(f.delayed("", "renewal", 365*day))
+
+	require.Empty(t, notes(0))
+	require.Contains(t, notes(1<<32), "may accept a record that is shown as invalid")
+}

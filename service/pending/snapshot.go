@@ -197,6 +197,9 @@ func (snap *snapshot) describe() Basis {
 		if p.note != "" && p.first() < p.end {
 			add(p, p.note)
 		}
+		if p.refusesPending && p.hasOtherRefusals(p.set) {
+			add(p, "the scheduler has other rules than this configuration, and may accept a record that is shown as invalid: use its configuration file")
+		}
 		if p.unreadable != nil {
 			kind := [2]bool{errors.Is(p.unreadable, offset.ErrProgressGone), errors.Is(p.unreadable, connection.ErrForbidden)}
 			unreadable[kind] = cmp.Or(unreadable[kind], "it is unknown which records were sent: "+p.unreadable.Error())
