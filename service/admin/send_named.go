@@ -22,7 +22,7 @@ type Routing struct {
 	// Force writes a cancel even if it would cancel a pending record that has the same name but another key.
 	Force bool
 	// Progress reports how much of the topic has been searched. It may be nil.
-	Progress pending.Progress
+	Progress pending.OnRead
 }
 
 // route is where to write a record, and what to tell the user about it.

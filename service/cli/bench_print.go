@@ -42,7 +42,7 @@ func printBenchPlan(w io.Writer, o measure.Options) error {
 	return err
 }
 
-func benchLine(p measure.Progress) string {
+func benchLine(p measure.PhaseStatus) string {
 	line := p.Phase
 	if p.Total > 0 {
 		line = fmt.Sprintf("%s  %s, %d of %d", terminal.Bar(int64(p.Done), int64(p.Total)), p.Phase, p.Done, p.Total)

@@ -192,10 +192,10 @@ func TestBenchReportsViolatedGuarantees(t *testing.T) {
 
 func TestBenchProgressShowsPhaseAndTimeLeft(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "[############............]  50%  writing, 5 of 10, 3s left", benchLine(measure.Progress{Phase: "writing", Done: 5, Total: 10, Left: 3 * time.Second}))
-	require.Equal(t, "[########################] 100%  copying, 11 of 10", benchLine(measure.Progress{Phase: "copying", Done: 11, Total: 10, Left: -1}))
-	require.Equal(t, "writing, 5 records, 2s left", benchLine(measure.Progress{Phase: "writing", Done: 5, Left: 2 * time.Second}))
-	require.Equal(t, "making topics", benchLine(measure.Progress{Phase: "making topics", Left: -1}))
+	require.Equal(t, "[############............]  50%  writing, 5 of 10, 3s left", benchLine(measure.PhaseStatus{Phase: "writing", Done: 5, Total: 10, Left: 3 * time.Second}))
+	require.Equal(t, "[########################] 100%  copying, 11 of 10", benchLine(measure.PhaseStatus{Phase: "copying", Done: 11, Total: 10, Left: -1}))
+	require.Equal(t, "writing, 5 records, 2s left", benchLine(measure.PhaseStatus{Phase: "writing", Done: 5, Left: 2 * time.Second}))
+	require.Equal(t, "making topics", benchLine(measure.PhaseStatus{Phase: "making topics", Left: -1}))
 }
 
 func TestBenchErrorForInvalidAddressNamesMetricsFlag(t *testing.T) {

@@ -67,7 +67,7 @@ Nothing is changed.`,
 		}
 		ctx, cancel := command.Context(c, timeout)
 		defer cancel()
-		p := terminal.NewProgress(c.ErrOrStderr())
+		p := terminal.NewStatusLine(c.ErrOrStderr())
 		o.Progress = func(read int64) { p.Show("%d records read", read) }
 		all, err := admin.Offsets(ctx, cfg, o)
 		p.Clear()

@@ -152,7 +152,7 @@ func (a *acceptFlags) run(c *cobra.Command, s *command.Config) error {
 	if a.wait > 0 {
 		ctx, cancel := context.WithTimeout(ctx, a.wait)
 		defer cancel()
-		p := terminal.NewProgress(c.ErrOrStderr())
+		p := terminal.NewStatusLine(c.ErrOrStderr())
 		left, err = admin.AwaitAccepted(ctx, cfg, held, func(left int) { p.Show("%d partitions to go", left) })
 		p.Clear()
 		if err != nil {

@@ -225,7 +225,7 @@ func createTopicHint(c *cobra.Command, cfg *config.Config, topic string) string 
 }
 
 func runSend(c *cobra.Command, cfg *config.Config, o admin.SendOptions, how admin.Routing, output string) error {
-	p := terminal.NewProgress(c.ErrOrStderr())
+	p := terminal.NewStatusLine(c.ErrOrStderr())
 	o.Warn = func(text string) {
 		p.Clear()
 		command.Warn(c, text)
@@ -285,7 +285,7 @@ func unwritten(o admin.SendOptions, at time.Time) *delay.Record {
 	return &delay.Record{Topic: o.Topic, Offset: -1, Timestamp: at.UnixMilli(), Key: o.Record.Key, Value: o.Record.Value, Headers: o.Record.Headers}
 }
 
-func showSend(p *terminal.Progress, at admin.SendProgress, wait bool, now time.Time) {
+func showSend(p *terminal.StatusLine, at admin.SendProgress, wait bool, now time.Time) {
 	switch {
 	case at.Written < at.Total:
 		p.Show("%d of %d written", at.Written, at.Total)

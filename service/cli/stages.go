@@ -55,7 +55,7 @@ The exit code is 3 if a missing ACL leaves a count unknown.`,
 		}
 		ctx, cancel := command.Context(c, timeout)
 		defer cancel()
-		p := terminal.NewProgress(c.ErrOrStderr())
+		p := terminal.NewStatusLine(c.ErrOrStderr())
 		o.Topics = args
 		o.Progress = func(topic string, read int64) { p.Show("%s: %d records read", topic, read) }
 		stages, err := admin.ReadStages(ctx, cfg, o)

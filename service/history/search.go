@@ -78,14 +78,14 @@ type Lookups struct {
 type search struct {
 	*pending.KeySearch
 
-	query      Query
-	lookups    Lookups
-	sources    []*pending.Range
-	basis      pending.Basis
-	onProgress pending.Progress
-	finished   int64  // the offsets that earlier steps have read
-	key        []byte // nil: the record of the query's delay-id has none
-	schedules  *pending.Search[pending.Schedules]
+	query     Query
+	lookups   Lookups
+	sources   []*pending.Range
+	basis     pending.Basis
+	onRead    pending.OnRead
+	finished  int64  // the offsets that earlier steps have read
+	key       []byte // nil: the record of the query's delay-id has none
+	schedules *pending.Search[pending.Schedules]
 
 	mu         sync.Mutex // guards the fields below while partitions are read
 	printedKey string
@@ -101,12 +101,12 @@ type search struct {
 // Records is the part of pending.Service that a history reads.
 type Records interface {
 	NewKeySearch() (*pending.KeySearch, error)
-	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
+	Show(context.Context, delay.Position, pending.OnRead) (*pending.Detail, error)
 }
 
 // Read returns what the sources, the commits, the dead-letter topics, the incident store and the targets say about a key.
 // What cannot be read becomes a Gap or NotVerified, unless it is the commits or the sources' offsets.
-func Read(ctx context.Context, records Records, q Query, lookups Lookups, onProgress pending.Progress) (*Timeline, error) {
+func Read(ctx context.Context, records Records, q Query, lookups Lookups, onRead pending.OnRead) (*Timeline, error) {
 	if err := q.validate(); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func Read(ctx context.Context, records Records, q Query, lookups Lookups, onProg
 	}
 	defer keys.Close()
 	k := &search{
-		KeySearch: keys, query: q, lookups: lookups, onProgress: onProgress,
+		KeySearch: keys, query: q, lookups: lookups, onRead: onRead,
 		coverage: map[string][]*coverage{}, topics: map[string]bool{}, gaps: map[GapKind]*Gap{},
 	}
 	if q.KeyOrPosition {
@@ -330,8 +330,8 @@ func (k *search) readAll(ctx context.Context, ranges []*pending.Range, read func
 	before := k.finished
 	report := func(read, total int64) {
 		k.finished = before + total
-		if k.onProgress != nil {
-			k.onProgress(before+read, before+total)
+		if k.onRead != nil {
+			k.onRead(before+read, before+total)
 		}
 	}
 	return k.ReadAll(ctx, ranges, report, func(ctx context.Context, in *pending.Range) error {

@@ -192,9 +192,9 @@ func (s *targetSearch) readRange(ctx context.Context, d *delivery, p *targetPart
 func (s *targetSearch) count(read, ahead int64) {
 	s.bytesLeft -= read * offsetBytes
 	s.finished += read
-	if s.onProgress != nil && time.Since(s.reported) >= reportEvery {
+	if s.onRead != nil && time.Since(s.reported) >= reportEvery {
 		s.reported = time.Now()
-		s.onProgress(s.finished, s.finished+ahead)
+		s.onRead(s.finished, s.finished+ahead)
 	}
 }
 

@@ -67,7 +67,7 @@ type Summary struct {
 
 // Apply carries out a plan and calls report with each record's result, one call at a time. The summary
 // is valid even with an error. If ctx ends, Apply still finishes the batches that it has begun to write.
-func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), onProgress Progress) (Summary, error) {
+func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), onRead OnRead) (Summary, error) {
 	c := &plan.change
 	sum := Summary{Action: c.Action, DryRun: c.DryRun, Matched: plan.Matched, Outcomes: map[Outcome]int64{}, Untouched: plan.Matched, Complete: true}
 	sum.Unreadable = plan.Unreadable
@@ -82,7 +82,7 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 	}
 	log := s.changeLog(c).With(zap.Int64("matched", plan.Matched))
 	log.Info("changing pending records")
-	if len(plan.scans) == 0 {
+	if len(plan.finders) == 0 {
 		detail := "no pending record matches: it was sent, cancelled or never written"
 		if !c.Filter.Content.IsEmpty() {
 			detail = "no pending record matches"
@@ -93,14 +93,14 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 		}
 		record(Result{Outcome: NotFound, Detail: detail}, false)
 	}
-	err := s.apply(ctx, plan, record, onProgress)
+	err := s.apply(ctx, plan, record, onRead)
 	missedNone := sum.Untouched == 0 && (sum.Unreadable == 0 || sum.DryRun)
 	sum.Complete = sum.Complete && err == nil && missedNone
 	log.Info("changed pending records", zap.Any("outcomes", sum.Outcomes), zap.Int64("untouched", sum.Untouched), zap.Bool("complete", sum.Complete))
 	return sum, err
 }
 
-func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), onProgress Progress) error {
+func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, bool), onRead OnRead) error {
 	if err := s.requireWrite(ctx, plan); err != nil {
 		return err
 	}
@@ -117,22 +117,22 @@ func (s *Service) apply(ctx context.Context, plan *Plan, record func(Result, boo
 		missing = "no scheduler is running, and only a scheduler can change a due time: start one, and try again"
 	}
 	began := wall.Now()
-	scans := make([]*scan, len(plan.scans))
-	for i, sc := range plan.scans {
-		sc.byRank = plan.change.Action != Cancel
-		scans[i] = &sc
+	finders := make([]*finder, len(plan.finders))
+	for i, fd := range plan.finders {
+		fd.byRank = plan.change.Action != Cancel
+		finders[i] = &fd
 	}
 	return s.withLog(func(log Log) error {
-		return runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			c := &changer{Service: s, Change: &plan.change, p: sc.p, reader: log, listed: sc.offsets, record: record, answering: len(group.Members) > 0}
-			c.owner = &owner{missing: missing, first: sc.p.set}
+		return runAll(ctx, log, finders, s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+			c := &changer{Service: s, Change: &plan.change, p: fd.p, reader: log, listed: fd.offsets, record: record, answering: len(group.Members) > 0}
+			c.owner = &owner{missing: missing, first: fd.p.set}
 			c.rejections = map[int64]int{}
 			c.began = began
 			defer c.close()
 			if c.Action == Reschedule {
-				c.retention = s.retention(ctx, sc.p.topic)
+				c.retention = s.retention(ctx, fd.p.topic)
 			}
-			return sc.run(ctx, func(w *matchSet) error { return c.change(ctx, w) })
+			return fd.run(ctx, func(w *matchSet) error { return c.change(ctx, w) })
 		})
 	})
 }

@@ -43,7 +43,7 @@ type contentCount struct {
 
 // hasContent reports whether a record passes the filters by content. Only candidates are searched: pending records that pass the
 // other filters. An error goes into s.filterErr.
-func (s *scan) hasContent(ctx context.Context, rec *delay.Record, e entry, target string) bool {
+func (s *finder) hasContent(ctx context.Context, rec *delay.Record, e entry, target string) bool {
 	if s.filter.Content.IsEmpty() {
 		return true
 	}
@@ -59,7 +59,7 @@ func (s *scan) hasContent(ctx context.Context, rec *delay.Record, e entry, targe
 	return err == nil && result == contentfilter.Match
 }
 
-func (s *scan) countCandidate(at int64, result contentfilter.Result) error {
+func (s *finder) countCandidate(at int64, result contentfilter.Result) error {
 	s.content.next = at + 1
 	if result == contentfilter.Withheld || result == contentfilter.Undecoded {
 		s.content.unreadable++

@@ -14,12 +14,12 @@ import (
 // copies are assumed to have done so. There are usually few, because a scheduler writes one batch of copies at a time.
 const maxUnjudged = 1 << 18
 
-// verdict says whether a copy of a pending record has replaced its original. The scheduler appends such a copy before
+// copyFate says whether a copy of a pending record has replaced its original. The scheduler appends such a copy before
 // retention deletes the original (carry). A reschedule appends a copy with a new due time.
-type verdict uint8
+type copyFate uint8
 
 const (
-	noCopy verdict = iota
+	noCopy copyFate = iota
 	accepted
 	rejected  // the original was no longer pending, so the scheduler never sends the copy
 	misplaced // the copy names another topic or partition, as after mirroring, so its original's offset means nothing here
@@ -30,7 +30,7 @@ const (
 type effect struct {
 	sourcelog.Effect
 
-	verdict     verdict
+	fate        copyFate
 	rescheduled bool // the record is a copy with another due time than the producer's
 }
 
@@ -49,13 +49,13 @@ func (p *Partition) effectOf(rec *delay.Record) effect {
 	switch at := rec.Offset; {
 	case !e.Copy:
 	case e.Misplaced:
-		e.verdict = misplaced
+		e.fate = misplaced
 	case at >= p.end:
-		e.verdict = undecided
+		e.fate = undecided
 	case p.unjudged[at].rejected, p.verdicts.Verdict(at, e.Of) == offset.CopyRejected:
-		e.verdict = rejected
+		e.fate = rejected
 	default:
-		e.verdict = accepted
+		e.fate = accepted
 	}
 	return e
 }
@@ -71,7 +71,7 @@ func (p *Partition) newVerdicts() *offset.Tracker {
 }
 
 func (p *Partition) isUnjudged(at int64, e effect) bool {
-	return e.verdict == accepted && at >= p.from && p.verdicts.Verdict(at, e.Of) != offset.CopyAccepted
+	return e.fate == accepted && at >= p.from && p.verdicts.Verdict(at, e.Of) != offset.CopyAccepted
 }
 
 // judgeCopies decides which copies of pending records replace their originals, as a restarted scheduler would. It handles
@@ -133,12 +133,12 @@ func (j *copyJudge) read(rec *delay.Record, eff effect, matters bool) {
 	if !skipped && p.changesHold(rec.Offset, eff) {
 		p.firstForeign = rec.Offset
 	}
-	isOwnCopy := eff.verdict == accepted || eff.verdict == rejected
+	isOwnCopy := eff.fate == accepted || eff.fate == rejected
 	if !skipped && !isOwnCopy {
 		j.noteCancels(rec, eff)
 	}
 	_, unjudged := p.unjudged[rec.Offset]
-	acceptedEarlier := eff.verdict == accepted && !unjudged
+	acceptedEarlier := eff.fate == accepted && !unjudged
 	if !skipped && acceptedEarlier { // If Kafka has deleted the original, this is what rejects a second copy of it.
 		j.offsets.AcceptCopy(rec.Offset, eff.Of)
 	}
@@ -156,7 +156,7 @@ func (j *copyJudge) read(rec *delay.Record, eff effect, matters bool) {
 		eff = p.effectOf(rec)
 	}
 	j.w.apply(rec, eff)
-	isPending := eff.verdict != rejected && !e.is(notPending)
+	isPending := eff.fate != rejected && !e.is(notPending)
 	if matters && isPending {
 		j.w.hasCapacity(math.MaxInt) // Called only for its side effect, which frees the cancelled and replaced entries.
 		j.w.add(e, target, eff)
@@ -226,7 +226,7 @@ func (t *trail) resolve(at int64) int64 {
 // follow reports whether rec is the newest copy so far of a record that the caller asked for by offset. The parameter requested
 // says whether the caller asked for rec itself. Call follow for every record, after matchSet.apply.
 func (t *trail) follow(w *matchSet, rec *delay.Record, eff effect, requested bool) (continues bool) {
-	if eff.verdict == accepted {
+	if eff.fate == accepted {
 		for _, at := range [...]int64{eff.Origin.Offset, eff.Of} {
 			if t.deleted[at] {
 				delete(t.deleted, at)

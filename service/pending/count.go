@@ -24,20 +24,20 @@ type Count struct {
 
 // CountAll reads up to limit offsets of each partition and fills in its Count. If ctx ends, the counts cover
 // what was read until then. Partition.Unreadable must be nil for every partition.
-func CountAll(ctx context.Context, log Log, counts map[*Partition]*Count, limit int64, onProgress Progress) {
-	var scans []*scan
+func CountAll(ctx context.Context, log Log, counts map[*Partition]*Count, limit int64, onRead OnRead) {
+	var finders []*finder
 	for p, c := range counts {
-		s := &scan{p: p, filter: &Filter{}, from: p.from, partial: true}
+		s := &finder{p: p, filter: &Filter{}, from: p.from, partial: true}
 		if limit < p.end-p.from {
 			p.end = p.from + limit
 		}
 		if len(c.Lanes) > 0 {
 			s.wants = c.nameLane
 		}
-		scans = append(scans, s)
+		finders = append(finders, s)
 	}
 	// Errors are reported in Count.Err.
-	_ = runAll(ctx, log, scans, DefaultCapacity, defaultParallel, onProgress, func(ctx context.Context, s *scan) error {
+	_ = runAll(ctx, log, finders, DefaultCapacity, defaultParallel, onRead, func(ctx context.Context, s *finder) error {
 		c := counts[s.p]
 		reached := s.from
 		err := s.run(ctx, func(w *matchSet) error {

@@ -7,7 +7,7 @@ import (
 
 // judge returns what the scheduler does with a record.
 func (c *classifier) judge(rec *delay.Record, e *effect) sourcelog.Outcome {
-	if e.verdict == rejected {
+	if e.fate == rejected {
 		return c.p.judgeUnlisted(c.parser, rec)
 	}
 	return sourcelog.Judge(c.p.source, c.parser, rec, c.commit)

@@ -50,8 +50,8 @@ func (m *loopModel) predict() (said prediction) {
 	loader := m.progress.loader(nil)
 	loader.lookups = m.lookups
 	loader.Load(ctx, []*Partition{p})
-	sc := &scan{log: memoryLog{m.records}, p: p, filter: &Filter{}, from: p.first(), capacity: 256, progress: &progress{}}
-	require.NoError(m.t, sc.run(ctx, func(w *matchSet) error {
+	fd := &finder{log: memoryLog{m.records}, p: p, filter: &Filter{}, from: p.first(), capacity: 256, count: &readCount{}}
+	require.NoError(m.t, fd.run(ctx, func(w *matchSet) error {
 		said.pending = append(said.pending, w.entries...)
 		return nil
 	}))

@@ -27,14 +27,14 @@ type Exported struct {
 
 // Export calls take for each record that List would return, from one goroutine at a time. Each partition is in offset order.
 // An error from take ends the export. The Basis covers what was read until then.
-func (s *Service) Export(ctx context.Context, q ExportQuery, take func(*Exported) error, onProgress Progress) (Basis, error) {
+func (s *Service) Export(ctx context.Context, q ExportQuery, take func(*Exported) error, onRead OnRead) (Basis, error) {
 	snap, err := s.snapshot(ctx, &q.Filter)
 	if err != nil {
 		return Basis{}, err
 	}
 	var mu sync.Mutex // guards take and stopped
 	var stopped error
-	err = s.eachMatch(ctx, snap, &q.Filter, onProgress, func(ctx context.Context, m match, parser *delay.Parser, rec *delay.Record) error {
+	err = s.eachMatch(ctx, snap, &q.Filter, onRead, func(ctx context.Context, m match, parser *delay.Parser, rec *delay.Record) error {
 		e := s.exported(ctx, m, parser, rec, q.Records)
 		mu.Lock()
 		defer mu.Unlock()
@@ -66,11 +66,11 @@ type matchFunc func(context.Context, match, *delay.Parser, *delay.Record) error
 // eachMatch calls take for each pending record of a snapshot that matches f. Calls for different partitions are concurrent.
 //
 // Only the end of the log shows whether a record is still pending, so the matches are read a second time, in one stream.
-func (s *Service) eachMatch(ctx context.Context, snap *snapshot, f *Filter, onProgress Progress, take matchFunc) error {
+func (s *Service) eachMatch(ctx context.Context, snap *snapshot, f *Filter, onRead OnRead, take matchFunc) error {
 	s.loader.Load(ctx, snap.partitions)
 	return s.withLog(func(log Log) error {
-		return runAll(ctx, log, snap.scans(f), s.capacity, min(s.parallel, exportParallel), onProgress, func(ctx context.Context, sc *scan) error {
-			return sc.run(ctx, func(w *matchSet) error { return w.refetch(ctx, log, take) })
+		return runAll(ctx, log, snap.finders(f), s.capacity, min(s.parallel, exportParallel), onRead, func(ctx context.Context, fd *finder) error {
+			return fd.run(ctx, func(w *matchSet) error { return w.refetch(ctx, log, take) })
 		})
 	})
 }

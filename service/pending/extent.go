@@ -31,9 +31,9 @@ type offsetRange struct {
 // partition with a match.
 func (p *Plan) Extent() *Extent {
 	x := &Extent{Matched: p.Matched, last: p.last}
-	for i := range p.scans {
-		sc := &p.scans[i]
-		x.ranges = append(x.ranges, offsetRange{sc.p.position(sc.from), sc.p.end})
+	for i := range p.finders {
+		fd := &p.finders[i]
+		x.ranges = append(x.ranges, offsetRange{fd.p.position(fd.from), fd.p.end})
 	}
 	slices.SortFunc(x.ranges, compareRanges)
 	return x
@@ -87,55 +87,55 @@ func (x *Extent) rangeOf(p *Partition) (offsetRange, bool) {
 }
 
 // narrow limits the scans to records in the Extent's offset ranges. They still read to the end of the log, to see later cancels.
-func (x *Extent) narrow(scans []*scan, c *Change) (kept []*scan) {
+func (x *Extent) narrow(finders []*finder, c *Change) (kept []*finder) {
 	// A record that was rescheduled since the preview is known to have been in it only if its due time played no part. It is then
 	// still cancelled, but another operator's new time is not overwritten.
 	followsReschedule := c.Action == Cancel && x.last == nil && c.Filter.DueFrom.IsZero() && c.Filter.DueBefore.IsZero()
-	for _, sc := range scans {
-		r, found := x.rangeOf(sc.p)
+	for _, fd := range finders {
+		r, found := x.rangeOf(fd.p)
 		if !found {
 			continue
 		}
-		if sc.offsets == nil {
-			sc.ranks.last = x.last
-			sc.from = max(sc.from, r.from.Offset)
-			sc.wants = func(e entry, _ string) bool {
+		if fd.offsets == nil {
+			fd.ranks.last = x.last
+			fd.from = max(fd.from, r.from.Offset)
+			fd.wants = func(e entry, _ string) bool {
 				if followsReschedule || e.is(carriedSince) {
 					return e.first < r.below
 				}
 				return e.place() < r.below
 			}
 		} else {
-			sc.offsets = slices.DeleteFunc(sc.offsets, func(at int64) bool { return at >= r.below })
-			if len(sc.offsets) == 0 {
+			fd.offsets = slices.DeleteFunc(fd.offsets, func(at int64) bool { return at >= r.below })
+			if len(fd.offsets) == 0 {
 				continue
 			}
 		}
-		kept = append(kept, sc)
+		kept = append(kept, fd)
 	}
 	return kept
 }
 
 // countRescheduled counts the pending records that the narrowed scans leave out, because they were rescheduled after the preview.
 // Their due times at the preview are not known, so it applies the rest of the filter.
-func (s *Service) countRescheduled(ctx context.Context, log Log, x *Extent, narrowed []*scan) (int64, error) {
-	var scans []*scan
+func (s *Service) countRescheduled(ctx context.Context, log Log, x *Extent, narrowed []*finder) (int64, error) {
+	var finders []*finder
 	for _, selected := range narrowed {
 		r, _ := x.rangeOf(selected.p)
 		filter := *selected.filter
 		filter.DueFrom = time.Time{}
 		filter.DueBefore = time.Time{}
-		sc := &scan{viewer: selected.viewer, p: selected.p, filter: &filter, from: max(r.below, selected.from)}
-		sc.content.next = math.MaxInt64 // The limit on candidates is for the records to change.
-		sc.wants = func(e entry, target string) bool {
-			isSelected := selected.wants(e, target) && selected.filter.hasRequest(e.due, target) && selected.ranks.has(sc.p, e)
+		fd := &finder{viewer: selected.viewer, p: selected.p, filter: &filter, from: max(r.below, selected.from)}
+		fd.content.next = math.MaxInt64 // The limit on candidates is for the records to change.
+		fd.wants = func(e entry, target string) bool {
+			isSelected := selected.wants(e, target) && selected.filter.hasRequest(e.due, target) && selected.ranks.has(fd.p, e)
 			return !isSelected && e.is(rescheduled) && e.first < r.below
 		}
-		scans = append(scans, sc)
+		finders = append(finders, fd)
 	}
 	var n atomic.Int64
-	err := runAll(ctx, log, scans, s.capacity, s.parallel, nil, func(ctx context.Context, sc *scan) error {
-		return sc.run(ctx, func(w *matchSet) error {
+	err := runAll(ctx, log, finders, s.capacity, s.parallel, nil, func(ctx context.Context, fd *finder) error {
+		return fd.run(ctx, func(w *matchSet) error {
 			n.Add(int64(w.live))
 			return nil
 		})

@@ -53,7 +53,7 @@ func FuzzParseExtent(f *testing.F) {
 		require.Equal(t, text, x.String())
 		for _, r := range x.ranges {
 			p := &Partition{topic: r.from.Topic, number: r.from.Partition}
-			require.Len(t, x.narrow([]*scan{{p: p}}, &Change{}), 1)
+			require.Len(t, x.narrow([]*finder{{p: p}}, &Change{}), 1)
 		}
 	})
 }

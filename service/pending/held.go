@@ -39,11 +39,11 @@ func (s *Service) countHeld(ctx context.Context, dropBefore map[delay.Position]i
 	var mu sync.Mutex // guards counts
 	counts := map[delay.Position]HeldCount{}
 	return counts, s.withLog(func(log Log) error {
-		return runAll(ctx, log, snap.scans(&Filter{}), s.capacity, s.parallel, nil, func(ctx context.Context, sc *scan) error {
+		return runAll(ctx, log, snap.finders(&Filter{}), s.capacity, s.parallel, nil, func(ctx context.Context, fd *finder) error {
 			n := HeldCount{paused: pausedCounts{}, limited: limitedCounts{}, pausesErr: history.err}
-			at := sc.p.position(0)
-			sc.wants = func(e entry, _ string) bool { return e.is(held) }
-			err := sc.run(ctx, func(w *matchSet) error {
+			at := fd.p.position(0)
+			fd.wants = func(e entry, _ string) bool { return e.is(held) }
+			err := fd.run(ctx, func(w *matchSet) error {
 				for _, e := range w.entries {
 					if e.due >= dropBefore[at] {
 						n.Send++

@@ -29,7 +29,7 @@ func (p *Partition) holdAt(at int64) *offset.Hold {
 
 // changesHold reports whether a record is a copy from another log for which a scheduler begins or widens the hold.
 func (p *Partition) changesHold(at int64, e effect) bool {
-	if e.verdict != misplaced || at < p.from {
+	if e.fate != misplaced || at < p.from {
 		return false
 	}
 	h := p.holdAt(at)

@@ -37,7 +37,7 @@ type Holder struct {
 // Holders finds the pending records with a delay-name. It reads every partition of the topic, because their producer may
 // have used any partitioner. It needs only the Read ACL on the topic, which need not be a configured source. A record counts
 // as pending if it is unknown whether it was sent.
-func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, onProgress Progress) (*Holders, error) {
+func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, onRead OnRead) (*Holders, error) {
 	snap, hidden, err := s.stableSnapshot(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -45,13 +45,13 @@ func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, o
 	h := &Holders{Hidden: hidden}
 	var mu sync.Mutex // guards h
 	err = s.withLog(func(log Log) error {
-		return runAll(ctx, log, snap.scans(&Filter{Name: name}), s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			hit, err := sc.hitByCancel(ctx, key, name)
+		return runAll(ctx, log, snap.finders(&Filter{Name: name}), s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+			hit, err := fd.hitByCancel(ctx, key, name)
 			if err != nil {
 				return err
 			}
-			return sc.p.fetch(ctx, log, slices.Sorted(maps.Keys(hit)), func(rec *delay.Record) bool {
-				holder := Holder{Position: sc.p.position(rec.Offset)}
+			return fd.p.fetch(ctx, log, slices.Sorted(maps.Keys(hit)), func(rec *delay.Record) bool {
+				holder := Holder{Position: fd.p.position(rec.Offset)}
 				if e := hit[rec.Offset]; !e.is(refused | otherRules) {
 					holder.SafeUntil = time.UnixMilli(e.due).Add(-s.config.Clock.MaxSkew)
 				}
@@ -77,7 +77,7 @@ func (s *Service) Holders(ctx context.Context, topic string, key, name []byte, o
 
 // hitByCancel returns the pending records, by offset, that a cancel with this key and name would cancel if it were
 // appended now.
-func (s *scan) hitByCancel(ctx context.Context, key, name []byte) (map[int64]entry, error) {
+func (s *finder) hitByCancel(ctx context.Context, key, name []byte) (map[int64]entry, error) {
 	cancel := &delay.Record{
 		Topic: s.p.topic, Partition: s.p.number, Offset: s.p.end,
 		Key: key, Headers: []delay.Header{{Key: []byte(delay.HeaderDelayCancel), Value: name}},

@@ -72,9 +72,9 @@ func (k *KeySearch) NewRange(topic string, id offset.TopicID, number int32, b ka
 }
 
 func (k *KeySearch) rangeOf(p *Partition) *Range {
-	sc := &scan{viewer: k.snap.viewer, log: k.fetcher, p: p, filter: &k.subject}
-	k.snap.started = append(k.snap.started, sc) // The basis reports the keys that it could not decode.
-	return &Range{Topic: p.topic, Partition: p.number, Bounds: p.bounds, Source: p.source, From: p.bounds.Start, search: k, sc: sc}
+	fd := &finder{viewer: k.snap.viewer, log: k.fetcher, p: p, filter: &k.subject}
+	k.snap.started = append(k.snap.started, fd) // The basis reports the keys that it could not decode.
+	return &Range{Topic: p.topic, Partition: p.number, Bounds: p.bounds, Source: p.source, From: p.bounds.Start, search: k, fd: fd}
 }
 
 // SetKey sets what to look for: a key or, if that is nil, the delay-id of a record without one.
@@ -86,15 +86,15 @@ func (k *KeySearch) SetKey(key []byte, id *ID) {
 }
 
 // ReadAll calls read for several ranges at a time, and stops at the first error.
-func (k *KeySearch) ReadAll(ctx context.Context, ranges []*Range, onProgress Progress, read func(context.Context, *Range) error) error {
-	var scans []*scan
-	of := map[*scan]*Range{}
+func (k *KeySearch) ReadAll(ctx context.Context, ranges []*Range, onRead OnRead, read func(context.Context, *Range) error) error {
+	var finders []*finder
+	of := map[*finder]*Range{}
 	for _, r := range ranges {
-		r.sc.from = r.From
-		scans = append(scans, r.sc)
-		of[r.sc] = r
+		r.fd.from = r.From
+		finders = append(finders, r.fd)
+		of[r.fd] = r
 	}
-	return runAll(ctx, k.fetcher, scans, k.service.capacity, k.service.parallel, onProgress, func(ctx context.Context, sc *scan) error { return read(ctx, of[sc]) })
+	return runAll(ctx, k.fetcher, finders, k.service.capacity, k.service.parallel, onRead, func(ctx context.Context, fd *finder) error { return read(ctx, of[fd]) })
 }
 
 // StableBounds returns a topic's bounds once its open transactions have ended. After the timeout, hidden is where one begins.
@@ -130,59 +130,59 @@ type Range struct {
 	From      int64            // the caller may raise it
 
 	search *KeySearch
-	sc     *scan
+	fd     *finder
 }
 
 // Position returns the position of an offset.
-func (r *Range) Position(at int64) delay.Position { return r.sc.p.position(at) }
+func (r *Range) Position(at int64) delay.Position { return r.fd.p.position(at) }
 
-func (r *Range) String() string { return r.sc.p.String() }
+func (r *Range) String() string { return r.fd.p.String() }
 
 // Matches reports whether a record has the key or the delay-id of SetKey.
 func (r *Range) Matches(ctx context.Context, rec *delay.Record) bool {
-	f := r.sc.filter
+	f := r.fd.filter
 	if f.ID != nil {
 		return r.Position(f.ID.First.Offset) == f.ID.First && f.hasID(rec)
 	}
 	f.numbers.note(ctx, rec)
-	return f.hasKey(rec.Key) || r.sc.hasDecodedKey(ctx, rec)
+	return f.hasKey(rec.Key) || r.fd.hasDecodedKey(ctx, rec)
 }
 
 // Each calls visit with the records, until it returns false or Matches has failed. Call it within ReadAll.
 func (r *Range) Each(ctx context.Context, visit func(*delay.Record) bool) error {
-	sc := r.sc
-	counted := sc.from
-	_, err := sc.p.read(ctx, sc.log, sc.from, sc.p.end, func(records []delay.Record, next int64) bool {
-		sc.progress.read.Add(next - counted)
+	fd := r.fd
+	counted := fd.from
+	_, err := fd.p.read(ctx, fd.log, fd.from, fd.p.end, func(records []delay.Record, next int64) bool {
+		fd.count.read.Add(next - counted)
 		counted = next
 		for i := range records {
-			if !visit(&records[i]) || sc.filterErr != nil {
+			if !visit(&records[i]) || fd.filterErr != nil {
 				return false
 			}
 		}
 		return true
 	})
-	return cmp.Or(err, sc.filterErr)
+	return cmp.Or(err, fd.filterErr)
 }
 
 // Fetch calls take with batches of some offsets, and the offset after each, until it returns false.
 func (r *Range) Fetch(ctx context.Context, part kafkaio.Range, take func(records []delay.Record, next int64) bool) error {
-	p := r.sc.p
-	_, err := p.drain(ctx, r.sc.log.Recall(p.topic, p.number, p.id, []kafkaio.Range{part}), part.From, part.Below, take)
+	p := r.fd.p
+	_, err := p.drain(ctx, r.fd.log.Recall(p.topic, p.number, p.id, []kafkaio.Range{part}), part.From, part.Below, take)
 	return err
 }
 
 // Records returns the key's records in a source. If they have more than limit versions, it reads the newest again, and sets
 // truncated. Call it within ReadAll.
 func (r *Range) Records(ctx context.Context, limit int) (_ []KeyRecord, truncated bool, _ error) {
-	reader := &keyReader{in: r, limit: limit, parser: r.sc.p.newParser()}
+	reader := &keyReader{in: r, limit: limit, parser: r.fd.p.newParser()}
 	if err := reader.run(ctx); err != nil {
 		return nil, false, err
 	}
 	truncated = reader.overflow
 	if truncated {
-		r.sc.from = reader.newest[0]
-		r.sc.progress.total.Add(r.sc.p.end - r.sc.from)
+		r.fd.from = reader.newest[0]
+		r.fd.count.total.Add(r.fd.p.end - r.fd.from)
 		if err := reader.run(ctx); err != nil {
 			return nil, false, err
 		}
@@ -281,12 +281,12 @@ type keyReader struct {
 }
 
 func (r *keyReader) run(ctx context.Context) error {
-	sc := r.in.sc
+	fd := r.in.fd
 	r.begin(nil)
-	sc.offsets = []int64{}
-	sc.intercept = r.take
-	defer func() { sc.intercept = nil }() // The scan outlives this partition's records.
-	return sc.run(ctx, func(*matchSet) error { return nil })
+	fd.offsets = []int64{}
+	fd.intercept = r.take
+	defer func() { fd.intercept = nil }() // The scan outlives this partition's records.
+	return fd.run(ctx, func(*matchSet) error { return nil })
 }
 
 func (r *keyReader) begin(w *matchSet) {
@@ -300,14 +300,14 @@ func (r *keyReader) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	matches := r.in.Matches(ctx, rec)
 	if matches {
 		r.count(rec.Offset)
-		r.in.sc.offsets = []int64{rec.Offset}
+		r.in.fd.offsets = []int64{rec.Offset}
 	}
 	matters := matches || w.live > 0
 	if !matters || r.overflow {
 		return
 	}
 	endings := len(w.endings)
-	r.in.sc.take(ctx, w, rec)
+	r.in.fd.take(ctx, w, rec)
 	if len(w.endings) > endings {
 		eff := w.p.effectOf(rec)
 		r.enders[rec.Offset] = Ender{
@@ -349,7 +349,7 @@ func (r *keyReader) versionOf(ctx context.Context, rec *delay.Record) Version {
 		Record: s.describe(ctx, r.w.match(*r.w.find(rec.Offset)), r.parser, rec),
 		Origin: eff.Origin, Written: rec.Timestamp, AppendTime: rec.AppendTime, IsRun: delay.Find(rec.Headers, delay.HeaderScheduleTime) != nil,
 		Change: r.lastChange(rec), Failure: s.mask.Letter(rec), Follows: string(follows[:min(len(follows), maxDelayID)]),
-		IsCopy: eff.verdict != noCopy, Accepted: eff.verdict == accepted, Of: eff.Of, rejected: eff.verdict == rejected,
+		IsCopy: eff.fate != noCopy, Accepted: eff.fate == accepted, Of: eff.Of, rejected: eff.fate == rejected,
 	}
 	v.IsReplay = v.Failure.Replays > 0 && !hasFailed(&v.Failure)
 	v.Route = routeOf(&v.Record, rec, r.w.p.source.Rules)

@@ -65,7 +65,7 @@ type Listing struct {
 
 // List returns a page of the records that are due first. It includes held records, and those whose state is
 // unknown.
-func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*Listing, error) {
+func (s *Service) List(ctx context.Context, q Query, onRead OnRead) (*Listing, error) {
 	if q.Limit < 0 || q.Limit > MaxLimit {
 		return nil, invalidf("the limit is %d, must be 1 to %d", q.Limit, MaxLimit)
 	}
@@ -82,7 +82,7 @@ func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*List
 	s.loader.Load(ctx, snap.partitions)
 	var l *Listing
 	err = s.withLog(func(log Log) (err error) {
-		l, err = s.list(ctx, log, snap, q, onProgress)
+		l, err = s.list(ctx, log, snap, q, onRead)
 		return err
 	})
 	if err == nil && len(l.Records) == 0 && q.Cursor == "" {
@@ -91,26 +91,26 @@ func (s *Service) List(ctx context.Context, q Query, onProgress Progress) (*List
 	return l, err
 }
 
-func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, onProgress Progress) (*Listing, error) {
+func (s *Service) list(ctx context.Context, log Log, snap *snapshot, q Query, onRead OnRead) (*Listing, error) {
 	after, err := parseCursor(q.Cursor)
 	if err != nil {
 		return nil, err
 	}
 	limit := cmp.Or(q.Limit, DefaultLimit)
 	first := newSoonest(limit + 1)
-	scans := snap.scans(&q.Filter)
+	finders := snap.finders(&q.Filter)
 	first.after = after
 	var total total
-	for _, sc := range scans {
-		sc.wants = func(e entry, _ string) bool {
-			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, sc.p.position(e.place())}) < 0)
+	for _, fd := range finders {
+		fd.wants = func(e entry, _ string) bool {
+			return e.due <= first.latest.Load() && (after == nil || after.compare(rank{e.due, fd.p.position(e.place())}) < 0)
 		}
 		if q.Count {
-			total.widen(sc)
+			total.widen(fd)
 		}
 	}
-	err = runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-		return sc.run(ctx, func(w *matchSet) error {
+	err = runAll(ctx, log, finders, s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+		return fd.run(ctx, func(w *matchSet) error {
 			first.add(w)
 			total.add(w)
 			return nil
@@ -142,15 +142,15 @@ type total struct {
 
 // widen makes a scan keep all matching records, not only those of the requested page, so that they can be counted. Once half of
 // the scan's capacity is used, it again keeps only those that may be on the page, and the count becomes a lower bound.
-func (t *total) widen(sc *scan) {
-	forPage := sc.wants
+func (t *total) widen(fd *finder) {
+	forPage := fd.wants
 	kept := 0
-	sc.wants = func(e entry, target string) bool {
-		if e.is(notPending) || !sc.filter.hasRequest(e.due, target) {
+	fd.wants = func(e entry, target string) bool {
+		if e.is(notPending) || !fd.filter.hasRequest(e.due, target) {
 			return false
 		}
 		kept++
-		if kept <= sc.capacity/2 || forPage(e, target) {
+		if kept <= fd.capacity/2 || forPage(e, target) {
 			return true
 		}
 		t.skipped.Store(true)

@@ -35,20 +35,20 @@ func (c *changer) lookUp(ctx context.Context, entries []entry) (view *changer, f
 			return nil, nil, err
 		}
 	}
-	_, scans, err := c.locate(ctx, positions)
+	_, finders, err := c.locate(ctx, positions)
 	if err != nil {
 		return nil, nil, err
 	}
-	sc := scans[0]
-	if sc.p.id != c.p.id {
+	fd := finders[0]
+	if fd.p.id != c.p.id {
 		return nil, nil, fmt.Errorf("topic %s was recreated during the change: select the records again", c.p.topic)
 	}
 	view = new(*c)
-	view.p = sc.p
+	view.p = fd.p
 	view.requested = map[int64]int64{}
-	sc.log = c.reader
-	sc.progress = &progress{}
-	if err := sc.run(ctx, func(w *matchSet) error { view.w = w; return nil }); err != nil {
+	fd.log = c.reader
+	fd.count = &readCount{}
+	if err := fd.run(ctx, func(w *matchSet) error { view.w = w; return nil }); err != nil {
 		return nil, nil, err
 	}
 	view.w.expectCopies()

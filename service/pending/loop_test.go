@@ -160,8 +160,8 @@ func (m *loopModel) scan() (free, waiting []int64) {
 	loader := m.progress.loader(nil)
 	loader.lookups = m.lookups
 	loader.Load(m.t.Context(), []*Partition{p})
-	sc := &scan{log: memoryLog{m.records}, p: p, filter: &Filter{}, from: p.first(), capacity: 32 << m.r.IntN(4), progress: &progress{}}
-	require.NoError(m.t, sc.run(m.t.Context(), func(w *matchSet) error {
+	fd := &finder{log: memoryLog{m.records}, p: p, filter: &Filter{}, from: p.first(), capacity: 32 << m.r.IntN(4), count: &readCount{}}
+	require.NoError(m.t, fd.run(m.t.Context(), func(w *matchSet) error {
 		for _, e := range w.entries {
 			if e.is(held) {
 				waiting = append(waiting, e.offset)

@@ -122,7 +122,7 @@ func (w *matchSet) add(e entry, target string, effect effect) {
 	if e.is(named) && !e.is(redundant) {
 		w.names.Set(effect.Scoped, e.offset)
 	}
-	if effect.verdict == misplaced {
+	if effect.fate == misplaced {
 		w.names.Set(effect.Origin.Name(), e.offset)
 	}
 }
@@ -148,14 +148,14 @@ func (w *matchSet) find(at int64) *entry {
 // apply marks the matching records that rec cancels, replaces or copies as no longer pending.
 func (w *matchSet) apply(rec *delay.Record, effect effect) {
 	by := ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: effect.Kind, appendTime: rec.AppendTime}
-	if effect.verdict == misplaced { // Of several mirrored copies of one record, only the last counts.
+	if effect.fate == misplaced { // Of several mirrored copies of one record, only the last counts.
 		w.endName(effect.Origin.Name(), ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: delay.Replaces})
 	}
 	switch {
-	case w.live == 0, effect.verdict == rejected:
-	case effect.verdict == undecided:
+	case w.live == 0, effect.fate == rejected:
+	case effect.fate == undecided:
 		w.noteCopy(rec.Offset, effect)
-	case effect.verdict == accepted:
+	case effect.fate == accepted:
 		w.end(effect.Of, ending{offset: rec.Offset, carried: true})
 		w.names.Remove(effect.Scoped, effect.Of)
 		if w.takesName(rec, effect) {

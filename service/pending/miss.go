@@ -78,7 +78,7 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 	}
 	m := &Miss{Records: []Seen{}}
 	f.numbers = s.numberKeys(f.Key)
-	h := newHistory(f, s.parallel)
+	h := newMissSearch(f, s.parallel)
 	h.viewer = s.viewer()
 	snap, err := s.snapshot(ctx, &Filter{ID: f.ID})
 	if err != nil { // The operator may lack access to the other sources.
@@ -92,7 +92,7 @@ func (s *Service) explainMiss(ctx context.Context, f *Filter) *Miss {
 }
 
 // fillMiss sets the records and the counts of m. After an error, m has what was found until then.
-func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, partitions []*Partition) error {
+func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *missSearch, partitions []*Partition) error {
 	searchErr := h.search(ctx, log, partitions)
 	m.Searched = h.searched
 	m.Offsets = h.offsets
@@ -111,15 +111,15 @@ func (s *Service) fillMiss(ctx context.Context, log Log, m *Miss, h *history, pa
 
 // statesOf returns the records in partition p that the log search h found, each with its current state as Service.Show reports
 // it.
-func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *history) (seen []Seen, err error) {
+func (s *Service) statesOf(ctx context.Context, log Log, p *Partition, h *missSearch) (seen []Seen, err error) {
 	offsets := h.offsetsIn(p)
 	if len(offsets) == 0 {
 		return nil, nil
 	}
 	s.loader.Load(ctx, []*Partition{p})
-	scans := []*scan{{p: p, filter: &Filter{}, offsets: offsets, from: max(offsets[0], p.bounds.Start)}}
-	err = runAll(ctx, log, scans, s.capacity, 1, nil, func(ctx context.Context, sc *scan) error {
-		return sc.run(ctx, func(w *matchSet) error {
+	finders := []*finder{{p: p, filter: &Filter{}, offsets: offsets, from: max(offsets[0], p.bounds.Start)}}
+	err = runAll(ctx, log, finders, s.capacity, 1, nil, func(ctx context.Context, fd *finder) error {
+		return fd.run(ctx, func(w *matchSet) error {
 			listed := map[int64]bool{}
 			for _, at := range offsets {
 				at = w.trail.resolve(at)
@@ -163,7 +163,7 @@ func (m *Miss) order() {
 	})
 }
 
-func (m *Miss) summarize(h *history, err error) {
+func (m *Miss) summarize(h *missSearch, err error) {
 	f := h.filter
 	var sentences []string
 	add := func(format string, args ...any) { sentences = append(sentences, fmt.Sprintf(format, args...)) }

@@ -80,7 +80,7 @@ func TestExplainingWhyNothingMatchedReadsOnlyNewestOffsets(t *testing.T) {
 	explain := func(ctx context.Context, filter Filter, offsets, bytes int64) *Miss {
 		snap, err := f.snapshot(t.Context(), &filter)
 		require.NoError(t, err)
-		m, h := &Miss{}, newHistory(&filter, 1)
+		m, h := &Miss{}, newMissSearch(&filter, 1)
 		h.offsetsLeft, h.bytesLeft = offsets, bytes
 		m.summarize(h, f.withLog(func(log Log) error { return f.fillMiss(ctx, log, m, h, snap.partitions) }))
 		return m

@@ -215,15 +215,15 @@ func randomFilter(r *rand.Rand) (f Filter, matches func(*truth) bool) {
 
 // checkStates compares the state that Show reports for each record with the model.
 func checkStates(t *testing.T, seed uint64, s *Service, p *Partition, log Log, all []*truth) {
-	sc := &scan{log: log, p: p, filter: &Filter{}, progress: &progress{}}
+	fd := &finder{log: log, p: p, filter: &Filter{}, count: &readCount{}}
 	for _, rec := range all {
-		sc.offsets = append(sc.offsets, rec.at.Offset)
+		fd.offsets = append(fd.offsets, rec.at.Offset)
 	}
 	if len(all) == 0 {
 		return
 	}
 	info, _ := offset.Inspect(p.commit.Metadata)
-	require.NoError(t, sc.run(t.Context(), func(w *matchSet) error {
+	require.NoError(t, fd.run(t.Context(), func(w *matchSet) error {
 		for _, rec := range all {
 			st, e := s.statusOf(w, rec.at.Offset, time.Now()), w.find(rec.at.Offset)
 			where := fmt.Sprintf("seed %d: %+v is %+v", seed, rec, st)
@@ -334,7 +334,7 @@ func TestScanStaysWithinMemoryLimitAndFindsAllRecords(t *testing.T) {
 	const n, capacity = 2000, 800
 	for _, named := range []bool{false, true} {
 		p, log := uniform(n, named)
-		s := &scan{log: log, p: p, filter: &Filter{}, capacity: capacity, progress: &progress{}}
+		s := &finder{log: log, p: p, filter: &Filter{}, capacity: capacity, count: &readCount{}}
 		found := 0
 
 		require.NoError(t, s.run(t.Context(), func(w *matchSet) error {
@@ -344,7 +344,7 @@ func TestScanStaysWithinMemoryLimitAndFindsAllRecords(t *testing.T) {
 		}))
 
 		require.Equal(t, n, found)
-		require.True(t, named || s.progress.read.Load() <= 2*n)
+		require.True(t, named || s.count.read.Load() <= 2*n)
 	}
 }
 

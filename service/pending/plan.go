@@ -109,7 +109,7 @@ type Plan struct {
 	unchecked int64 // how many are postponed although their scheduler may have another max_delay
 	change    Change
 	unlisted  unlistedCheck
-	scans     []scan // lets Apply find the same records again
+	finders   []finder // lets Apply find the same records again
 
 	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
 }
@@ -118,48 +118,48 @@ type Plan struct {
 func (p *Plan) needsScheduler() bool { return p.change.Action != Cancel && p.Matched > 0 }
 
 // Plan counts the records that a change applies to. It writes nothing. A cancel just after a group's start waits for its first commits.
-func (s *Service) Plan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
+func (s *Service) Plan(ctx context.Context, c Change, onRead OnRead) (*Plan, error) {
 	if err := c.validate(wall.Now()); err != nil {
 		return nil, err
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
-	plan, err := s.newPlan(ctx, c, onProgress)
+	plan, err := s.newPlan(ctx, c, onRead)
 	if err != nil || len(plan.starting) == 0 || c.DryRun {
 		return plan, err
 	}
 	s.awaitFirstCommits(ctx, &c, plan.starting)
-	return s.newPlan(ctx, c, onProgress)
+	return s.newPlan(ctx, c, onRead)
 }
 
-func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*Plan, error) {
+func (s *Service) newPlan(ctx context.Context, c Change, onRead OnRead) (*Plan, error) {
 	plan := &Plan{change: c}
-	snap, scans, err := s.selection(ctx, &plan.change)
+	snap, finders, err := s.selection(ctx, &plan.change)
 	if err != nil {
 		return nil, err
 	}
 	plan.unlisted = snap.unlisted
 	if c.Confirmed != nil {
-		scans = c.Confirmed.narrow(scans, &c)
+		finders = c.Confirmed.narrow(finders, &c)
 	}
 	group, err := s.awaitStableGroup(ctx, c.Timeout)
 	if err != nil {
 		return nil, err
 	}
 	if c.Action != Cancel {
-		for _, sc := range scans {
-			sc.p.newDue = cmp.Or(c.Due, wall.Now()).UnixMilli()
+		for _, fd := range finders {
+			fd.p.newDue = cmp.Or(c.Due, wall.Now()).UnixMilli()
 		}
 	}
 	first := newSoonest(max(sampleSize, c.Limit))
 	err = s.withLog(func(log Log) error {
 		var mu sync.Mutex // guards plan
-		err := runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			again := scan{viewer: sc.viewer, p: sc.p, filter: sc.filter, from: -1, offsets: sc.offsets, wants: sc.wants, ranks: sc.ranks}
+		err := runAll(ctx, log, finders, s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+			again := finder{viewer: fd.viewer, p: fd.p, filter: fd.filter, from: -1, offsets: fd.offsets, wants: fd.wants, ranks: fd.ranks}
 			again.content.next = math.MaxInt64 // The plan counts the candidates, so that their limit cannot stop Apply halfway.
-			if sc.offsets != nil {
-				again.from = sc.from
+			if fd.offsets != nil {
+				again.from = fd.from
 			}
-			err := sc.run(ctx, func(w *matchSet) error {
+			err := fd.run(ctx, func(w *matchSet) error {
 				if slices.ContainsFunc(w.entries, func(e entry) bool { return e.is(unknown) }) {
 					return fmt.Errorf("%w: %s: %w", ErrUnknownState, w.p, w.p.unreadable)
 				}
@@ -180,7 +180,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 			if again.from >= 0 {
 				mu.Lock()
 				defer mu.Unlock()
-				plan.scans = append(plan.scans, again)
+				plan.finders = append(plan.finders, again)
 			}
 			return err
 		})
@@ -191,7 +191,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 			return invalidf("%d records match, but only %d were confirmed: preview the change again", plan.Matched, c.Confirmed.Matched)
 		}
 		if c.Confirmed != nil && plan.Matched < c.Confirmed.Matched && len(c.Positions) == 0 {
-			if plan.Rescheduled, err = s.countRescheduled(ctx, log, c.Confirmed, scans); err != nil {
+			if plan.Rescheduled, err = s.countRescheduled(ctx, log, c.Confirmed, finders); err != nil {
 				return err
 			}
 		}
@@ -204,7 +204,7 @@ func (s *Service) newPlan(ctx context.Context, c Change, onProgress Progress) (*
 	if err != nil {
 		return nil, err
 	}
-	if len(plan.scans) == 0 && c.Confirmed == nil {
+	if len(plan.finders) == 0 && c.Confirmed == nil {
 		plan.Miss = s.explainMiss(ctx, &plan.change.Filter) // Only this copy has been compiled.
 	}
 	plan.Basis = snap.describe()
@@ -227,7 +227,7 @@ func (p *Plan) warnings(members int) (notes []string) {
 	return notes
 }
 
-func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan, error) {
+func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*finder, error) {
 	if len(c.Positions) > 0 {
 		return s.locate(ctx, c.Positions)
 	}
@@ -236,7 +236,7 @@ func (s *Service) selection(ctx context.Context, c *Change) (*snapshot, []*scan,
 		return nil, nil, err
 	}
 	s.loader.Load(ctx, snap.partitions)
-	return snap, snap.scans(&c.Filter), nil
+	return snap, snap.finders(&c.Filter), nil
 }
 
 func (p *Plan) count(w *matchSet) {
@@ -272,9 +272,9 @@ func (p *Plan) limitTo(first []match) {
 		partitions[m.p] = true
 		p.add(m.p, m.entry)
 	}
-	p.scans = slices.DeleteFunc(p.scans, func(sc scan) bool { return !partitions[sc.p] })
-	for i := range p.scans {
-		p.scans[i].ranks.last = p.last
+	p.finders = slices.DeleteFunc(p.finders, func(fd finder) bool { return !partitions[fd.p] })
+	for i := range p.finders {
+		p.finders[i].ranks.last = p.last
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *Service) findRuns(ctx context.Context, source string, targets map[strin
 	search := &runSearch{config: s.config, source: source, targets: targets, room: limit}
 	search.found = manage.FoundRuns{Pending: map[manage.Run]manage.PendingRun{}, LastWritten: map[string]int64{}}
 	err := s.withLog(func(log Log) error {
-		return runAll(ctx, log, snap.scans(nil), s.capacity, s.parallel, nil, search.read)
+		return runAll(ctx, log, snap.finders(nil), s.capacity, s.parallel, nil, search.read)
 	})
 	if search.room < 0 {
 		err = fmt.Errorf("the search stopped at %s records", human.Count(limit))
@@ -67,14 +67,14 @@ type runSearch struct {
 }
 
 // read searches one partition. Its failure does not stop the search of the others.
-func (r *runSearch) read(ctx context.Context, sc *scan) error {
+func (r *runSearch) read(ctx context.Context, fd *finder) error {
 	var rec *delay.Record // the record that the scan is judging
 	full := false         // the scan then only applies cancels
 	runs := map[int64]manage.Run{}
 	business, _ := r.config.Locate(r.source)
-	consumed, _ := r.config.Locate(sc.p.topic)
-	sc.partial = true
-	sc.filter = &Filter{accepts: func(next *delay.Record) bool {
+	consumed, _ := r.config.Locate(fd.p.topic)
+	fd.partial = true
+	fd.filter = &Filter{accepts: func(next *delay.Record) bool {
 		rec = next
 		if full {
 			return false
@@ -82,13 +82,13 @@ func (r *runSearch) read(ctx context.Context, sc *scan) error {
 		_, wanted := r.targets[string(rec.Key)]
 		return wanted
 	}}
-	sc.wants = func(e entry, target string) bool {
+	fd.wants = func(e entry, target string) bool {
 		at, isRun := delay.ScheduleTime(rec)
 		if !isRun {
 			return false
 		}
 		run := manage.Run{Name: string(rec.Key), Time: at.UnixMilli()}
-		if sc.p.topic == r.source && delay.Find(rec.Headers, delay.HeaderDelayChange) == nil { // A trigger has that header.
+		if fd.p.topic == r.source && delay.Find(rec.Headers, delay.HeaderDelayChange) == nil { // A trigger has that header.
 			r.noteWritten(run)
 		}
 		if e.is(notPending | refused | deferred | expiresEarly) {
@@ -105,7 +105,7 @@ func (r *runSearch) read(ctx context.Context, sc *scan) error {
 		}
 		return !full
 	}
-	err := sc.run(ctx, func(w *matchSet) error {
+	err := fd.run(ctx, func(w *matchSet) error {
 		r.add(w, runs)
 		return nil
 	})

@@ -45,15 +45,15 @@ type Content struct {
 
 // Show returns the record at a position, in any state. If the record was carried or rescheduled,
 // Show returns the latest copy.
-func (s *Service) Show(ctx context.Context, at delay.Position, onProgress Progress) (*Detail, error) {
-	snap, scans, err := s.locate(ctx, []delay.Position{at})
+func (s *Service) Show(ctx context.Context, at delay.Position, onRead OnRead) (*Detail, error) {
+	snap, finders, err := s.locate(ctx, []delay.Position{at})
 	if err != nil {
 		return nil, err
 	}
 	var d *Detail
 	err = s.withLog(func(log Log) error {
-		return runAll(ctx, log, scans, s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-			return sc.run(ctx, func(w *matchSet) (err error) {
+		return runAll(ctx, log, finders, s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+			return fd.run(ctx, func(w *matchSet) (err error) {
 				d, err = s.detail(ctx, log, w, w.trail.resolve(at.Offset))
 				return err
 			})
@@ -70,8 +70,8 @@ func (s *Service) Show(ctx context.Context, at delay.Position, onProgress Progre
 }
 
 // ShowID is like Show, but finds the record by its delay-id.
-func (s *Service) ShowID(ctx context.Context, id *ID, onProgress Progress) (*Detail, error) {
-	d, err := s.Show(ctx, id.First, onProgress)
+func (s *Service) ShowID(ctx context.Context, id *ID, onRead OnRead) (*Detail, error) {
+	d, err := s.Show(ctx, id.First, onRead)
 	if err == nil && d.DelayID == id.String() {
 		return d, nil
 	}
@@ -79,12 +79,12 @@ func (s *Service) ShowID(ctx context.Context, id *ID, onProgress Progress) (*Det
 		return nil, err
 	}
 	// Search the whole partition: in a mirrored topic, the delay-id has the offset from the original cluster.
-	l, listErr := s.List(ctx, Query{Filter: Filter{ID: id}, Limit: 1}, onProgress)
+	l, listErr := s.List(ctx, Query{Filter: Filter{ID: id}, Limit: 1}, onRead)
 	switch {
 	case listErr != nil:
 		return nil, listErr
 	case len(l.Records) > 0:
-		return s.Show(ctx, l.Records[0].Position, onProgress)
+		return s.Show(ctx, l.Records[0].Position, onRead)
 	case err != nil || d.State == StateDeleted:
 		return d, err
 	}
@@ -121,7 +121,7 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 	return d, d.addEnding(ctx, log, p)
 }
 
-func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snapshot, []*scan, error) {
+func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snapshot, []*finder, error) {
 	wanted := map[delay.Position][]int64{}
 	topics := map[string]bool{}
 	for _, at := range positions {
@@ -138,16 +138,16 @@ func (s *Service) locate(ctx context.Context, positions []delay.Position) (*snap
 	}
 	snap.partitions = slices.DeleteFunc(snap.partitions, func(p *Partition) bool { return wanted[p.position(0)] == nil })
 	s.loader.Load(ctx, snap.partitions)
-	scans := snap.scans(&Filter{})
-	for _, sc := range scans {
-		sc.offsets = slices.Compact(slices.Sorted(slices.Values(wanted[sc.p.position(0)])))
-		sc.from = max(sc.offsets[0], sc.p.bounds.Start)
-		delete(wanted, sc.p.position(0))
+	finders := snap.finders(&Filter{})
+	for _, fd := range finders {
+		fd.offsets = slices.Compact(slices.Sorted(slices.Values(wanted[fd.p.position(0)])))
+		fd.from = max(fd.offsets[0], fd.p.bounds.Start)
+		delete(wanted, fd.p.position(0))
 	}
 	for at := range wanted {
 		return nil, nil, invalidf("topic %s has no partition %d", at.Topic, at.Partition)
 	}
-	return snap, scans, nil
+	return snap, finders, nil
 }
 
 const deletedDetail = "Kafka has deleted the record, so its outcome is not known"

@@ -13,7 +13,7 @@ type readFunc func(ctx context.Context, log Log, from, end int64, take batchFunc
 
 // chooseRead returns how the scan reads its partition. It leaves out what a restarted scheduler would not read, unless the scan
 // reports on complete records.
-func (s *scan) chooseRead() readFunc {
+func (s *finder) chooseRead() readFunc {
 	p := s.p
 	// A complete record may cancel one below the committed offset, of which the commit says nothing.
 	readsBelowCommit := s.from < p.from || p.holdsEverything()

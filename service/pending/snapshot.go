@@ -30,11 +30,11 @@ const (
 	maxNotes        = 20
 )
 
-// Progress is called on the caller's goroutine with the number of offsets read so far. The total grows if the
-// log must be read again. A Progress may be nil.
-type Progress func(read, total int64)
+// OnRead is called on the caller's goroutine with the number of offsets read so far. The total grows if the
+// log must be read again. An OnRead may be nil.
+type OnRead func(read, total int64)
 
-type progress struct{ read, total atomic.Int64 }
+type readCount struct{ read, total atomic.Int64 }
 
 // Basis says how up to date a result is. Results come from the group's commits, so records that were sent after
 // the last commit look pending.
@@ -57,7 +57,7 @@ type snapshot struct {
 	partitions []*Partition
 	basis      Basis
 	unlisted   unlistedCheck
-	started    []*scan // what scans returned last
+	started    []*finder // what finders returned last
 }
 
 func (s *Service) snapshot(ctx context.Context, f *Filter) (*snapshot, error) {
@@ -253,10 +253,10 @@ func (snap *snapshot) length() (n int64) {
 	return n
 }
 
-func (snap *snapshot) scans(f *Filter) []*scan {
-	all := make([]*scan, len(snap.partitions))
+func (snap *snapshot) finders(f *Filter) []*finder {
+	all := make([]*finder, len(snap.partitions))
 	for i, p := range snap.partitions {
-		all[i] = &scan{viewer: snap.viewer, p: p, filter: f, from: p.first()}
+		all[i] = &finder{viewer: snap.viewer, p: p, filter: f, from: p.first()}
 	}
 	snap.started = all
 	return all
@@ -275,24 +275,24 @@ func (s *Service) withLog(use func(Log) error) error {
 
 // runAll calls run for each scan, at most parallel at a time, and stops at the first error. Concurrent scans
 // share the memory capacity in proportion to their lengths.
-func runAll(ctx context.Context, log Log, scans []*scan, capacity, parallel int, onProgress Progress, run func(context.Context, *scan) error) error {
-	var state progress
-	lengths := make([]int64, len(scans))
-	for i, s := range scans {
+func runAll(ctx context.Context, log Log, finders []*finder, capacity, parallel int, onRead OnRead, run func(context.Context, *finder) error) error {
+	var state readCount
+	lengths := make([]int64, len(finders))
+	for i, s := range finders {
 		lengths[i] = max(s.p.end-s.from, 0)
 		state.total.Add(lengths[i])
 	}
 	longest := 1.0
-	for _, n := range slices.Sorted(slices.Values(lengths))[max(len(scans)-parallel, 0):] {
+	for _, n := range slices.Sorted(slices.Values(lengths))[max(len(finders)-parallel, 0):] {
 		longest += float64(n)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
 	finished := make(chan error, 1)
 	go func() {
-		for i, s := range scans {
+		for i, s := range finders {
 			s.log = log
-			s.progress = &state
+			s.count = &state
 			s.capacity = int(float64(capacity)*float64(lengths[i])/longest) + 1
 			g.Go(func() error { return run(ctx, s) })
 		}
@@ -305,8 +305,8 @@ func runAll(ctx context.Context, log Log, scans []*scan, capacity, parallel int,
 		case err := <-finished:
 			return err
 		case <-tick.C:
-			if onProgress != nil {
-				onProgress(state.read.Load(), state.total.Load())
+			if onRead != nil {
+				onRead(state.read.Load(), state.total.Load())
 			}
 		}
 	}

@@ -71,7 +71,7 @@ type Bucket struct {
 }
 
 // Stats counts pending records by source, target and due time, and the runs of schedules by time.
-func (s *Service) Stats(ctx context.Context, q StatsQuery, onProgress Progress) (*Stats, error) {
+func (s *Service) Stats(ctx context.Context, q StatsQuery, onRead OnRead) (*Stats, error) {
 	if q.Step != 0 && (q.Step < time.Second || q.Step > maxStep) {
 		return nil, invalidf("the step is %v, must be from 1s to 365 days", q.Step)
 	}
@@ -84,7 +84,7 @@ func (s *Service) Stats(ctx context.Context, q StatsQuery, onProgress Progress) 
 	s.loader.Load(ctx, snap.partitions)
 	var stats *Stats
 	err = s.withLog(func(log Log) (err error) {
-		stats, err = s.stats(ctx, log, snap, q, onProgress)
+		stats, err = s.stats(ctx, log, snap, q, onRead)
 		return err
 	})
 	if err != nil {
@@ -105,10 +105,10 @@ func (s *Stats) addRuns(runs *Runs) {
 	}
 }
 
-func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQuery, onProgress Progress) (*Stats, error) {
+func (s *Service) stats(ctx context.Context, log Log, snap *snapshot, q StatsQuery, onRead OnRead) (*Stats, error) {
 	t := newTally(q, snap.basis.At)
-	err := runAll(ctx, log, snap.scans(&q.Filter), s.capacity, s.parallel, onProgress, func(ctx context.Context, sc *scan) error {
-		return sc.run(ctx, t.add)
+	err := runAll(ctx, log, snap.finders(&q.Filter), s.capacity, s.parallel, onRead, func(ctx context.Context, fd *finder) error {
+		return fd.run(ctx, t.add)
 	})
 	if err != nil {
 		return nil, err

@@ -30,8 +30,8 @@ func (s *Service) requireWrite(ctx context.Context, plan *Plan) error {
 		return nil
 	}
 	var topics []string
-	for i := range plan.scans {
-		topics = append(topics, plan.scans[i].p.topic)
+	for i := range plan.finders {
+		topics = append(topics, plan.finders[i].p.topic)
 	}
 	slices.Sort(topics)
 	topics = slices.Compact(topics)

@@ -25,16 +25,16 @@ type endless struct{ pendingservice.Pending }
 
 func (endless) Close() {}
 
-func (endless) List(ctx context.Context, _ pending.Query, _ pending.Progress) (*pending.Listing, error) {
+func (endless) List(ctx context.Context, _ pending.Query, _ pending.OnRead) (*pending.Listing, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-func (endless) Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error) {
+func (endless) Plan(context.Context, pending.Change, pending.OnRead) (*pending.Plan, error) {
 	return &pending.Plan{Matched: 2, Sample: []pending.Record{}}, nil
 }
 
-func (endless) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
+func (endless) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.OnRead) (pending.Summary, error) {
 	report(pending.Result{Position: delay.Position{Topic: "orders-delay"}, Outcome: pending.Cancelled})
 	<-ctx.Done()
 	return pending.Summary{Action: pending.Cancel, Matched: 2, Untouched: 1, Outcomes: map[pending.Outcome]int64{pending.Cancelled: 1}}, ctx.Err()

@@ -136,7 +136,7 @@ func (d *backendFlags) warnLeftOut(c *cobra.Command) {
 // showProgress makes the backend draw its progress in reading records. The result warns of the records that a scan
 // may have missed since its last call.
 func (d *backendFlags) showProgress(c *cobra.Command) (warn func()) {
-	p := terminal.NewProgress(c.ErrOrStderr())
+	p := terminal.NewStatusLine(c.ErrOrStderr())
 	var drawing sync.Mutex // guards p and the counts
 	var unsearched, undecoded int64
 	d.o.Progress = func(at deadletter.ScanStatus) { // a scan calls this concurrently

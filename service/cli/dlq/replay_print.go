@@ -122,12 +122,12 @@ func planError(p *deadletter.Plan) error {
 }
 
 type replayBar struct {
-	*terminal.Progress
+	*terminal.StatusLine
 	began time.Time // when this process got its first update; the rate of a resumed replay counts from here
 	done  int64     // records processed before began
 }
 
-func newReplayBar(w io.Writer) *replayBar { return &replayBar{Progress: terminal.NewProgress(w)} }
+func newReplayBar(w io.Writer) *replayBar { return &replayBar{StatusLine: terminal.NewStatusLine(w)} }
 
 func (b *replayBar) show(r deadletter.Replay, now time.Time) {
 	done := r.Sent + r.Skipped

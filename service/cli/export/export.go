@@ -69,7 +69,7 @@ type Content struct {
 
 // Write exports the items and returns their number. It warns of what the export lacks.
 func Write[T any](c *cobra.Command, f *Flags, s Source[T]) (int, error) {
-	e := &writer[T]{Source: s, flags: f, progress: terminal.NewProgress(c.ErrOrStderr())}
+	e := &writer[T]{Source: s, flags: f, progress: terminal.NewStatusLine(c.ErrOrStderr())}
 	defer e.omitted.warn(c.ErrOrStderr())
 	if f.file == "" {
 		err := e.writeTo(c.OutOrStdout())
@@ -91,7 +91,7 @@ type writer[T any] struct {
 	Source[T]
 
 	flags    *Flags
-	progress *terminal.Progress
+	progress *terminal.StatusLine
 	written  int
 	omitted  omitted
 }

@@ -132,7 +132,7 @@ func newChange(action pending.Action, due func(now time.Time) (time.Time, error)
 }
 
 func (s *session) change(change pending.Change, yes bool, output string) error {
-	plan, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Plan, error) {
+	plan, err := call(s, func(ctx context.Context, tell pending.OnRead) (*pending.Plan, error) {
 		return s.Plan(ctx, change, tell)
 	})
 	if err != nil {
@@ -156,7 +156,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 		}
 	}
 	results := newResults(s.c.OutOrStdout(), output)
-	sum, err := call(s, func(ctx context.Context, _ pending.Progress) (pending.Summary, error) {
+	sum, err := call(s, func(ctx context.Context, _ pending.OnRead) (pending.Summary, error) {
 		defer context.AfterFunc(ctx, schedules.Stop)()
 		sum, err := s.Apply(ctx, plan, results.add, func(_, _ int64) {
 			n := results.count.Load()

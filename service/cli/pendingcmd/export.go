@@ -51,7 +51,7 @@ func (s *session) export(q pending.ExportQuery, flags *export.Flags) error {
 	n, err := export.Write(s.c, flags, export.Source[pending.Exported]{
 		Noun: "pending record", OwnProgress: true,
 		Each: func(take func(*pending.Exported) error) (err error) {
-			basis, err = call(s, func(ctx context.Context, tell pending.Progress) (pending.Basis, error) {
+			basis, err = call(s, func(ctx context.Context, tell pending.OnRead) (pending.Basis, error) {
 				return s.Export(ctx, q, take, tell)
 			})
 			return err

@@ -70,7 +70,7 @@ It shows a key's newest %d source records and %[2]d dead letters. Ctrl-C ends th
 		lookups := history.Lookups{Store: func(ctx context.Context, use func(history.Incidents) error) error {
 			return admin.WithIncidents(ctx, s.config, server, use)
 		}}
-		t, err := call(s, func(ctx context.Context, tell pending.Progress) (*history.Timeline, error) {
+		t, err := call(s, func(ctx context.Context, tell pending.OnRead) (*history.Timeline, error) {
 			return s.history(ctx, q, lookups, tell)
 		})
 		if err != nil {

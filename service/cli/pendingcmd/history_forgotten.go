@@ -17,7 +17,7 @@ const gapForgotten history.GapKind = "forgotten"
 const forgottenGrace = 250 * time.Millisecond
 
 // history is History, and also names the topics that nobody reads, in which the key may have records too.
-func (s *session) history(ctx context.Context, q history.Query, lookups history.Lookups, tell pending.Progress) (*history.Timeline, error) {
+func (s *session) history(ctx context.Context, q history.Query, lookups history.Lookups, tell pending.OnRead) (*history.Timeline, error) {
 	read := func(ctx context.Context) (*history.Timeline, error) {
 		return history.Read(ctx, s.Service, q, lookups, tell)
 	}

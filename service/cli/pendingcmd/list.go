@@ -54,7 +54,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 			schedules = s.SearchSchedules(c.Context(), q.Filter, s.commandLine())
 			defer schedules.Stop()
 		}
-		l, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Listing, error) {
+		l, err := call(s, func(ctx context.Context, tell pending.OnRead) (*pending.Listing, error) {
 			return s.listPages(ctx, q, tell)
 		})
 		if err != nil {
@@ -74,7 +74,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 
 // listPages returns up to q.Limit pending records, or all if q.Limit is 0. Each page of pending.MaxLimit records costs one read
 // of the source topics.
-func (s *session) listPages(ctx context.Context, q pending.Query, tell pending.Progress) (*pending.Listing, error) {
+func (s *session) listPages(ctx context.Context, q pending.Query, tell pending.OnRead) (*pending.Listing, error) {
 	limit := cmp.Or(q.Limit, math.MaxInt)
 	all := []pending.Record{}
 	for {

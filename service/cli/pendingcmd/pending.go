@@ -40,7 +40,7 @@ type session struct {
 
 	c        *cobra.Command
 	config   *config.Config
-	progress *terminal.Progress
+	progress *terminal.StatusLine
 }
 
 // withSession adds the connection flags to c, and sets c.RunE to open a session and pass it to the run callback.
@@ -52,7 +52,7 @@ func withSession(c *cobra.Command, run func(s *session, args []string) error) *c
 			return err
 		}
 		defer service.Close()
-		err = run(&session{Service: service, c: c, config: cfg, progress: terminal.NewProgress(c.ErrOrStderr())}, args)
+		err = run(&session{Service: service, c: c, config: cfg, progress: terminal.NewStatusLine(c.ErrOrStderr())}, args)
 		if _, invalid := errors.AsType[*pending.InvalidError](err); invalid {
 			return command.Usagef("%w (see %s --help)", err, c.CommandPath())
 		}
@@ -63,7 +63,7 @@ func withSession(c *cobra.Command, run func(s *session, args []string) error) *c
 
 // call runs one request to the pending service and shows its progress. It catches signals only during the request, so
 // that Ctrl-C still ends a confirmation prompt.
-func call[T any](s *session, request func(context.Context, pending.Progress) (T, error)) (T, error) {
+func call[T any](s *session, request func(context.Context, pending.OnRead) (T, error)) (T, error) {
 	ctx, _, release := command.Signals(s.c.Context())
 	defer release()
 	defer s.progress.Clear()

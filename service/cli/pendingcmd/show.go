@@ -49,7 +49,7 @@ record, as the log has it: whoever may write to the source can write any name th
 		if identifies(&f) == (len(args) > 0) {
 			return command.Usagef("give either a position or a delay-id, or search with --key, --name or --id (see %s --help)", c.CommandPath())
 		}
-		d, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Detail, error) {
+		d, err := call(s, func(ctx context.Context, tell pending.OnRead) (*pending.Detail, error) {
 			if len(args) == 0 {
 				return s.showMatch(ctx, f, tell)
 			}
@@ -75,7 +75,7 @@ record, as the log has it: whoever may write to the source can write any name th
 
 // showMatch returns the pending record that matches f and is due first. If none is pending, it returns a matching record that is
 // no longer pending, such as one that was sent or cancelled.
-func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.Progress) (*pending.Detail, error) {
+func (s *session) showMatch(ctx context.Context, f pending.Filter, tell pending.OnRead) (*pending.Detail, error) {
 	l, err := s.List(ctx, pending.Query{Filter: f, Limit: 1}, tell)
 	switch {
 	case err != nil:

@@ -51,7 +51,7 @@ for the 48 steps or for 30 days.
 		if q.Filter, err = filter.parse(wall.Now()); err != nil {
 			return err
 		}
-		stats, err := call(s, func(ctx context.Context, tell pending.Progress) (*pending.Stats, error) { return s.Stats(ctx, q, tell) })
+		stats, err := call(s, func(ctx context.Context, tell pending.OnRead) (*pending.Stats, error) { return s.Stats(ctx, q, tell) })
 		switch {
 		case err != nil:
 			return err

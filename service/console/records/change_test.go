@@ -112,11 +112,11 @@ type slow struct{ pendingservice.Pending }
 func (slow) Close()                     {}
 func (slow) Ping(context.Context) error { return nil }
 
-func (slow) Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error) {
+func (slow) Plan(context.Context, pending.Change, pending.OnRead) (*pending.Plan, error) {
 	return &pending.Plan{Matched: 2}, nil
 }
 
-func (slow) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
+func (slow) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.OnRead) (pending.Summary, error) {
 	report(pending.Result{Outcome: pending.Cancelled})
 	<-ctx.Done()
 	return pending.Summary{Matched: 2, Untouched: 1, Outcomes: map[pending.Outcome]int64{pending.Cancelled: 1}}, ctx.Err()
@@ -142,7 +142,7 @@ func TestSlowCancelShowsProgressAndCanBeStopped(t *testing.T) {
 // warning reschedules a record with a warning.
 type warning struct{ slow }
 
-func (warning) Apply(_ context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
+func (warning) Apply(_ context.Context, _ *pending.Plan, report func(pending.Result), _ pending.OnRead) (pending.Summary, error) {
 	report(pending.Result{Outcome: pending.Rescheduled, NewDue: time.Date(2040, 1, 2, 3, 4, 5, 0, time.UTC), Detail: "mind max_delay"})
 	return pending.Summary{Matched: 1, Outcomes: map[pending.Outcome]int64{pending.Rescheduled: 1}}, nil
 }

@@ -78,7 +78,7 @@ type halfRead struct {
 	meanwhile func()
 }
 
-func (s *halfRead) History(_ context.Context, _ pendingservice.Caller, _ history.Query, report pending.Progress) (*history.Timeline, error) {
+func (s *halfRead) History(_ context.Context, _ pendingservice.Caller, _ history.Query, report pending.OnRead) (*history.Timeline, error) {
 	report(5, 10)
 	s.meanwhile()
 	return &history.Timeline{}, nil
@@ -246,7 +246,7 @@ type partlyRead struct {
 	searches int
 }
 
-func (s *partlyRead) History(context.Context, pendingservice.Caller, history.Query, pending.Progress) (*history.Timeline, error) {
+func (s *partlyRead) History(context.Context, pendingservice.Caller, history.Query, pending.OnRead) (*history.Timeline, error) {
 	s.searches++
 	return &history.Timeline{Gaps: []history.Gap{{Kind: history.GapUnreadable}}}, nil
 }

@@ -41,7 +41,7 @@ type Service interface {
 	List(context.Context, pendingservice.Caller, pending.Query) (*pending.Listing, error)
 	MatchingSchedules(context.Context, pendingservice.Caller, pending.Filter) (*pending.Schedules, error)
 	Show(context.Context, pendingservice.Caller, delay.Position) (*pending.Detail, error)
-	History(context.Context, pendingservice.Caller, history.Query, pending.Progress) (*history.Timeline, error)
+	History(context.Context, pendingservice.Caller, history.Query, pending.OnRead) (*history.Timeline, error)
 	TargetsWith(context.Context, pendingservice.Caller, *status.View) (targets.List, error)
 	Export(context.Context, pendingservice.Caller, pending.ExportQuery, func(line any) error) error
 	Plan(context.Context, pendingservice.Caller, pending.Change) (*pending.Plan, error)

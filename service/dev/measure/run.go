@@ -41,7 +41,7 @@ type Options struct {
 	// Memory returns the scheduler's resident memory in bytes. It is nil if that cannot be measured.
 	Memory func(ctx context.Context) (int64, error)
 	// Progress is called about four times a second, never concurrently. It must not block for long.
-	Progress func(Progress)
+	Progress func(PhaseStatus)
 }
 
 // Planned returns the number of records that will be written, or 0 if it is unknown.
@@ -56,8 +56,8 @@ func (o *Options) Planned() int {
 	return n
 }
 
-// Progress is the current phase of a run and how far it has come.
-type Progress struct {
+// PhaseStatus is the current phase of a run and how far it has come.
+type PhaseStatus struct {
 	Phase       string
 	Done, Total int           // records in this phase; Total is 0 if unknown
 	Left        time.Duration // time left in this phase; negative if unknown
@@ -114,7 +114,7 @@ func (r *run) report(phase string, done, total int, left time.Duration) {
 	r.reporting.Lock()
 	defer r.reporting.Unlock()
 	if r.Progress != nil {
-		r.Progress(Progress{Phase: phase, Done: done, Total: total, Left: left})
+		r.Progress(PhaseStatus{Phase: phase, Done: done, Total: total, Left: left})
 	}
 }
 

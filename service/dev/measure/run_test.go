@@ -167,7 +167,7 @@ func TestBenchmarkReportsFiguresThenDeletesItsTopics(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		o := small(t, b, &toy{})
 		var phases []string
-		o.Progress = func(p Progress) {
+		o.Progress = func(p PhaseStatus) {
 			if len(phases) == 0 || phases[len(phases)-1] != p.Phase {
 				phases = append(phases, p.Phase)
 			}
@@ -258,7 +258,7 @@ func TestInterruptedBenchmarkDeletesItsTopics(t *testing.T) {
 	o := small(t, testkafka.Fake(t), &toy{})
 	o.Delays = Fixed(time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
-	o.Progress = func(p Progress) {
+	o.Progress = func(p PhaseStatus) {
 		if strings.HasPrefix(p.Phase, "until") {
 			cancel()
 		}

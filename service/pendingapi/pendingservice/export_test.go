@@ -15,7 +15,7 @@ type oneExport struct{ Pending }
 
 func (oneExport) Close() {}
 
-func (oneExport) Export(_ context.Context, _ pending.ExportQuery, take func(*pending.Exported) error, _ pending.Progress) (pending.Basis, error) {
+func (oneExport) Export(_ context.Context, _ pending.ExportQuery, take func(*pending.Exported) error, _ pending.OnRead) (pending.Basis, error) {
 	return pending.Basis{}, take(&pending.Exported{Record: pending.Record{Key: new("ada"), Name: "ada", Size: 7}})
 }
 

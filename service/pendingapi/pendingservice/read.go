@@ -94,11 +94,11 @@ func (s *Service) Show(ctx context.Context, c Caller, at delay.Position) (*pendi
 }
 
 // History returns the history of a key. An untrusted caller gets none, even by delay-id: it would show which records share a key.
-func (s *Service) History(ctx context.Context, c Caller, q history.Query, onProgress pending.Progress) (*history.Timeline, error) {
+func (s *Service) History(ctx context.Context, c Caller, q history.Query, onRead pending.OnRead) (*history.Timeline, error) {
 	if !c.Trusted {
 		return nil, httpapi.Mark(errors.New("a history needs a token, except on loopback"), ErrUntrusted)
 	}
 	return scan(ctx, s, c, &q.Filter, func(ctx context.Context, service Pending) (*history.Timeline, error) {
-		return history.Read(ctx, service, q, s.Lookups, onProgress)
+		return history.Read(ctx, service, q, s.Lookups, onRead)
 	})
 }

@@ -68,15 +68,15 @@ type Caller struct {
 // Pending is the part of pending.Service that a Service uses.
 type Pending interface {
 	connection
-	List(context.Context, pending.Query, pending.Progress) (*pending.Listing, error)
+	List(context.Context, pending.Query, pending.OnRead) (*pending.Listing, error)
 	SearchSchedules(context.Context, pending.Filter, pending.CommandLine) *pending.Search[pending.Schedules]
-	Show(context.Context, delay.Position, pending.Progress) (*pending.Detail, error)
+	Show(context.Context, delay.Position, pending.OnRead) (*pending.Detail, error)
 	NewKeySearch() (*pending.KeySearch, error)
-	Stats(context.Context, pending.StatsQuery, pending.Progress) (*pending.Stats, error)
-	Export(context.Context, pending.ExportQuery, func(*pending.Exported) error, pending.Progress) (pending.Basis, error)
+	Stats(context.Context, pending.StatsQuery, pending.OnRead) (*pending.Stats, error)
+	Export(context.Context, pending.ExportQuery, func(*pending.Exported) error, pending.OnRead) (pending.Basis, error)
 	ReplayedRetries(ctx context.Context, since time.Time) (deadletter.WaitingRetries, error)
-	Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error)
-	Apply(context.Context, *pending.Plan, func(pending.Result), pending.Progress) (pending.Summary, error)
+	Plan(context.Context, pending.Change, pending.OnRead) (*pending.Plan, error)
+	Apply(context.Context, *pending.Plan, func(pending.Result), pending.OnRead) (pending.Summary, error)
 }
 
 type connection interface {

@@ -37,7 +37,7 @@ func (f *fake) Ping(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (f *fake) List(ctx context.Context, _ pending.Query, _ pending.Progress) (*pending.Listing, error) {
+func (f *fake) List(ctx context.Context, _ pending.Query, _ pending.OnRead) (*pending.Listing, error) {
 	select {
 	case <-f.finish:
 		return &pending.Listing{}, nil
@@ -46,11 +46,11 @@ func (f *fake) List(ctx context.Context, _ pending.Query, _ pending.Progress) (*
 	}
 }
 
-func (*fake) Plan(context.Context, pending.Change, pending.Progress) (*pending.Plan, error) {
+func (*fake) Plan(context.Context, pending.Change, pending.OnRead) (*pending.Plan, error) {
 	return &pending.Plan{Matched: 2}, nil
 }
 
-func (*fake) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.Progress) (pending.Summary, error) {
+func (*fake) Apply(ctx context.Context, _ *pending.Plan, report func(pending.Result), _ pending.OnRead) (pending.Summary, error) {
 	report(pending.Result{Outcome: pending.Cancelled})
 	<-ctx.Done()
 	return pending.Summary{Matched: 2, Untouched: 1}, ctx.Err()

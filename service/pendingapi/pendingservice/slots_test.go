@@ -11,7 +11,7 @@ import (
 	"delay-scheduler/service/pending"
 )
 
-func (*fake) Export(_ context.Context, _ pending.ExportQuery, take func(*pending.Exported) error, _ pending.Progress) (_ pending.Basis, err error) {
+func (*fake) Export(_ context.Context, _ pending.ExportQuery, take func(*pending.Exported) error, _ pending.OnRead) (_ pending.Basis, err error) {
 	for i := 0; i < 3 && err == nil; i++ {
 		err = take(&pending.Exported{})
 	}

@@ -13,22 +13,22 @@ const (
 	repeatEvery = 5 * time.Second // the interval when the output is a pipe or a file
 )
 
-// Progress is a status line. On a terminal it is redrawn in place; in a pipe or file, a new line is added at intervals.
-// A short operation prints nothing. Progress is not safe for concurrent use.
-type Progress struct {
+// StatusLine shows how far a command has come. On a terminal it is redrawn in place; in a pipe or file, a new line is added at intervals.
+// A short operation prints nothing. StatusLine is not safe for concurrent use.
+type StatusLine struct {
 	w       io.Writer
 	live    bool
 	drawn   time.Time
 	visible bool
 }
 
-// NewProgress returns a progress line on w.
-func NewProgress(w io.Writer) *Progress {
-	return &Progress{w: w, live: IsTerminal(w), drawn: time.Now()}
+// NewStatusLine returns a progress line on w.
+func NewStatusLine(w io.Writer) *StatusLine {
+	return &StatusLine{w: w, live: IsTerminal(w), drawn: time.Now()}
 }
 
 // Show draws the line, at most once per interval.
-func (p *Progress) Show(format string, args ...any) {
+func (p *StatusLine) Show(format string, args ...any) {
 	every := repeatEvery
 	if p.live {
 		every = redrawEvery
@@ -46,7 +46,7 @@ func (p *Progress) Show(format string, args ...any) {
 }
 
 // Clear removes the line before something else is written.
-func (p *Progress) Clear() {
+func (p *StatusLine) Clear() {
 	if p.visible {
 		fmt.Fprint(p.w, "\r\x1b[K")
 		p.visible = false
@@ -54,7 +54,7 @@ func (p *Progress) Clear() {
 }
 
 // Refresh makes the next Show draw immediately.
-func (p *Progress) Refresh() { p.drawn = time.Time{} }
+func (p *StatusLine) Refresh() { p.drawn = time.Time{} }
 
 // Bar formats the fraction done/total as a progress bar with a percentage.
 func Bar(done, total int64) string {

@@ -11,18 +11,18 @@ import (
 	"delay-scheduler/service/recordview"
 )
 
-// scan finds the pending records of one partition that match a filter.
+// finder finds the pending records of one partition that match a filter.
 //
 // Whether a record is pending depends on all later records. So each pass fills a matchSet with as many matches
 // as fit in memory, and applies the rest of the log to it. The next pass starts at the first match that did
 // not fit. Most scans need one pass.
-type scan struct {
+type finder struct {
 	log      Log
 	p        *Partition
 	filter   *Filter
 	from     int64
 	capacity int
-	progress *progress
+	count    *readCount
 
 	// offsets, if not nil, selects records by offset, in ascending order, and the filter is ignored. The scan returns these
 	// records and their later copies even if they are not pending.
@@ -57,7 +57,7 @@ type scan struct {
 
 // run calls visit with the matches in offset order. If they do not all fit in memory, it reads the log several times and
 // calls visit after each read. Unless s.offsets is set, all matches are pending.
-func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
+func (s *finder) run(ctx context.Context, visit func(*matchSet) error) error {
 	if err := s.p.start(ctx, s.log); err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func (s *scan) run(ctx context.Context, visit func(*matchSet) error) error {
 				return err
 			}
 		}
-		s.progress.total.Add(s.p.end - from)
+		s.count.total.Add(s.p.end - from)
 	}
 }
 
 // judgedPass reads the log for matching records, normally once. Rarely, it finds a copy of a record that the commit neither
 // accepts nor rejects. It then calls judgeCopies to decide all such copies, and reads the log again.
-func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
+func (s *finder) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 	offsets := s.offsets
 	w, err := s.pass(ctx, from)
 	if err != nil || !s.needsVerdicts {
@@ -103,11 +103,11 @@ func (s *scan) judgedPass(ctx context.Context, from int64) (*matchSet, error) {
 	s.offsets = offsets
 	s.needsVerdicts = false
 	s.surveyed = false
-	s.progress.total.Add(s.p.end - from)
+	s.count.total.Add(s.p.end - from)
 	return s.pass(ctx, from)
 }
 
-func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
+func (s *finder) pass(ctx context.Context, from int64) (*matchSet, error) {
 	w := newMatchSet(s.p)
 	w.ranks = s.ranks
 	w.upTo = math.MaxInt64
@@ -126,7 +126,7 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		for i := range records {
 			take(ctx, w, &records[i])
 		}
-		s.progress.read.Add(next - counted)
+		s.count.read.Add(next - counted)
 		counted = next
 		return s.filterErr == nil && !s.isFinal(w, next)
 	})
@@ -134,7 +134,7 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 		err = s.filterErr
 	}
 	if err == nil {
-		s.progress.total.Add(min(reached-s.p.end, 0))
+		s.count.total.Add(min(reached-s.p.end, 0))
 		reached = max(reached, s.p.end)
 	}
 	w.upTo = min(w.upTo, reached)
@@ -143,7 +143,7 @@ func (s *scan) pass(ctx context.Context, from int64) (*matchSet, error) {
 	return w, err
 }
 
-func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
+func (s *finder) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	full := rec.Offset >= w.upTo
 	selected := !full && s.selects(ctx, rec)
 	if !selected && !full && w.live == 0 && w.trail == nil {
@@ -191,7 +191,7 @@ func (s *scan) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 	}
 }
 
-func (s *scan) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
+func (s *finder) hasDecodedKey(ctx context.Context, rec *delay.Record) bool {
 	matches, err := s.viewer.MatchesKey(ctx, rec, s.filter.Key)
 	switch {
 	case err == nil:
@@ -213,7 +213,7 @@ type unreadKeys struct {
 }
 
 // selects reports whether rec passes the cheap part of the filter: the requested offsets, or else the key and the delay-id.
-func (s *scan) selects(ctx context.Context, rec *delay.Record) bool {
+func (s *finder) selects(ctx context.Context, rec *delay.Record) bool {
 	if s.filter.accepts != nil && !s.filter.accepts(rec) {
 		return false
 	}
@@ -227,7 +227,7 @@ func (s *scan) selects(ctx context.Context, rec *delay.Record) bool {
 }
 
 // isFinal reports whether reading can stop at the offset next, because no record from there on can change the matches.
-func (s *scan) isFinal(w *matchSet, next int64) bool {
+func (s *finder) isFinal(w *matchSet, next int64) bool {
 	if s.intercept != nil {
 		return false
 	}

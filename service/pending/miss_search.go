@@ -46,9 +46,9 @@ func (i identity) names() (names []string) {
 	return names
 }
 
-// history finds the newest records with a filter's key, name or delay-id, even if they are no longer pending. It reads the
+// missSearch finds the newest records with a filter's key, name or delay-id, even if they are no longer pending. It reads the
 // partitions backwards from their ends, in growing offset ranges (windows), and stops after the first round with a match.
-type history struct {
+type missSearch struct {
 	filter   *Filter
 	viewer   recordview.Viewer
 	parallel int
@@ -70,12 +70,12 @@ type sighting struct {
 	offset, timestamp int64
 }
 
-func newHistory(f *Filter, parallel int) *history {
-	return &history{filter: f, parallel: parallel, keyPartition: map[string]int32{}, offsetsLeft: historyOffsets, bytesLeft: historyBytes}
+func newMissSearch(f *Filter, parallel int) *missSearch {
+	return &missSearch{filter: f, parallel: parallel, keyPartition: map[string]int32{}, offsetsLeft: historyOffsets, bytesLeft: historyBytes}
 }
 
 // search reads the partitions that the filter selects. It reads the remaining partitions only if no match was found.
-func (h *history) search(ctx context.Context, log Log, partitions []*Partition) error {
+func (h *missSearch) search(ctx context.Context, log Log, partitions []*Partition) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, missTimeout, fmt.Errorf("no result within %v", missTimeout))
 	defer cancel()
 	counts := map[string]int32{}
@@ -104,7 +104,7 @@ func (h *history) search(ctx context.Context, log Log, partitions []*Partition) 
 }
 
 // lookUpID reads the record at the offset that the filter's delay-id names, however far back in the log that is.
-func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
+func (h *missSearch) lookUpID(ctx context.Context, log Log, p *Partition) error {
 	id := h.filter.ID
 	if id == nil || id.First.Offset >= p.end {
 		return nil
@@ -119,7 +119,7 @@ func (h *history) lookUpID(ctx context.Context, log Log, p *Partition) error {
 	})
 }
 
-func (h *history) readBack(ctx context.Context, log Log, partitions []*Partition) error {
+func (h *missSearch) readBack(ctx context.Context, log Log, partitions []*Partition) error {
 	// Each round reads further back: the size offsets before p.end-depth, where depth is the number of offsets already read.
 	var depth int64
 	for size := int64(firstWindow); ; size *= 4 {
@@ -146,7 +146,7 @@ func (h *history) readBack(ctx context.Context, log Log, partitions []*Partition
 	}
 }
 
-func (h *history) readWindow(ctx context.Context, log Log, p *Partition, from, end int64) error {
+func (h *missSearch) readWindow(ctx context.Context, log Log, p *Partition, from, end int64) error {
 	if !h.spend(0) {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (h *history) readWindow(ctx context.Context, log Log, p *Partition, from, e
 }
 
 // spend counts bytes that were read, and reports whether more may be read.
-func (h *history) spend(bytes int) bool {
+func (h *missSearch) spend(bytes int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.bytesLeft -= int64(bytes)
@@ -180,7 +180,7 @@ func (h *history) spend(bytes int) bool {
 
 // take adds rec to h.found if it matches the filter's key, name and delay-id at least as well as the records found so far. A
 // better match replaces those records. Only the newest maxSeen are kept.
-func (h *history) take(ctx context.Context, p *Partition, rec *delay.Record) {
+func (h *missSearch) take(ctx context.Context, p *Partition, rec *delay.Record) {
 	f := h.filter
 	f.numbers.note(ctx, rec)
 	matched := f.identity()
@@ -213,7 +213,7 @@ func (h *history) take(ctx context.Context, p *Partition, rec *delay.Record) {
 }
 
 // offsetsIn returns the ascending offsets of the records found in a partition.
-func (h *history) offsetsIn(p *Partition) (offsets []int64) {
+func (h *missSearch) offsetsIn(p *Partition) (offsets []int64) {
 	for _, s := range h.found {
 		if s.p == p {
 			offsets = append(offsets, s.offset)
@@ -224,7 +224,7 @@ func (h *history) offsetsIn(p *Partition) (offsets []int64) {
 }
 
 // excluding returns the names of the filter conditions that the record r does not meet, such as "target".
-func (h *history) excluding(p *Partition, r *Record) []string {
+func (h *missSearch) excluding(p *Partition, r *Record) []string {
 	f := h.filter
 	names := append((f.identity() &^ h.best).names(), h.excludingPartition(p)...)
 	if r.Due.IsZero() { // A cancel has neither a target nor a due time.
@@ -239,7 +239,7 @@ func (h *history) excluding(p *Partition, r *Record) []string {
 	return names
 }
 
-func (h *history) excludingPartition(p *Partition) (names []string) {
+func (h *missSearch) excludingPartition(p *Partition) (names []string) {
 	f := h.filter
 	if !matchesAny(f.Sources, p.topic) {
 		names = append(names, "source")
