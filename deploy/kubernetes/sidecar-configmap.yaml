@@ -18,8 +18,7 @@ data:
     group:
       id: orders-delay-scheduler  # keep it, as a new id can send records again
     sources:
-      - topics: [orders-delay]
-        max_delay: 1830d  # five years; a record with a longer delay is dead-lettered
+      - {topics: [orders-delay], max_delay: 1830d}  # five years; a record with a longer delay is dead-lettered
       - topics: [orders-retry]
         retry: {steps: [2s, 30s, 5m, 30m, 2h]}  # the wait before each retry; the sixth failure is dead-lettered
     targets:  # records for any other topic are dead-lettered

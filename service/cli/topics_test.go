@@ -151,7 +151,7 @@ func TestTopicsPlanCommandShowsAndExplainsRetention(t *testing.T) {
 	r := testcli.RequireOK(t, scheduler(t, "topics", "plan", "--brokers", broker(t, "orders", "orders-delay"), "--topic", "orders", "--max-delay", "1h", "--consumer-group", "billing"))
 	text := strings.Join(strings.Fields(r.Stdout), " ")
 	require.Contains(t, text, "retention.ms=608400000 (7d1h)")
-	require.Contains(t, text, "Retention of orders-delay, orders-retry is 7d1h: the longest allowed delay (1h) plus 7d")
+	require.Contains(t, text, "Retention of orders-delay, orders-retry is 7d1h: the longest planned delay (1h) plus 7d")
 	require.Contains(t, text, "Retention of orders-dlq is 14d2h: twice that")
 	require.Contains(t, text, "Retention of orders-billing-redelivery is 7d: that of orders")
 	require.Contains(t, text, "retention.ms 604800000 (7d) 608400000 (7d1h)")
