@@ -130,7 +130,7 @@ type explainer struct {
 	config   *config.Config
 	sources  *setup.Sources
 	parsers  map[string]*delay.Parser
-	progress sourcelog.Progress
+	progress sourcelog.EarlierRules
 	topicID  offset.TopicID // zero if unknown
 	notes    []string       // added to every explanation
 }

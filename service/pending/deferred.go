@@ -18,8 +18,8 @@ func (p *Partition) judgeUnlisted(parser *delay.Parser, rec *delay.Record) sourc
 	return sourcelog.Judge(p.source, parser, rec, sourcelog.Unlisted{})
 }
 
-// Defers implements sourcelog.Progress for the entry's own record, which the classifier has looked up in the commit.
+// Defers implements sourcelog.EarlierRules for the entry's own record, which the classifier has looked up in the commit.
 func (e entry) Defers(*delay.Record, *delay.Request) bool { return e.is(deferred) }
 
-// AcceptsAmbiguous implements sourcelog.Progress. The partition's parser already knows what was accepted.
+// AcceptsAmbiguous implements sourcelog.EarlierRules. The partition's parser already knows what was accepted.
 func (entry) AcceptsAmbiguous(*delay.Record) bool { return false }

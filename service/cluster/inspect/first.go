@@ -43,7 +43,7 @@ func needsProgress(rec *delay.Record, source scheduler.Source) bool {
 
 // Pending computes a record's due time and target as the scheduler does. It leaves both unset for a record that does not wait,
 // such as a cancel.
-func Pending(rec delay.Record, source scheduler.Source, progress sourcelog.Progress) preflight.Pending {
+func Pending(rec delay.Record, source scheduler.Source, progress sourcelog.EarlierRules) preflight.Pending {
 	p := preflight.Pending{Partition: rec.Partition, Offset: rec.Offset, Timestamp: safejson.Time(rec.Timestamp)}
 	if outcome := judgeOne(&rec, source, progress); outcome.Refusal == nil {
 		p.Due = safejson.Time(outcome.Due)
@@ -53,6 +53,6 @@ func Pending(rec delay.Record, source scheduler.Source, progress sourcelog.Progr
 	return p
 }
 
-func judgeOne(rec *delay.Record, source scheduler.Source, progress sourcelog.Progress) sourcelog.Outcome {
+func judgeOne(rec *delay.Record, source scheduler.Source, progress sourcelog.EarlierRules) sourcelog.Outcome {
 	return sourcelog.Judge(source, delay.NewParser(rec.Topic, source.Rules), rec, progress)
 }

@@ -15,7 +15,7 @@ import (
 	"delay-scheduler/service/cluster/sourcelog"
 )
 
-// LazyProgress is a sourcelog.Progress that is read at its first use. Most partitions have no refused record, and never need it.
+// LazyProgress is a sourcelog.EarlierRules that is read at its first use. Most partitions have no refused record, and never need it.
 type LazyProgress struct {
 	load   func() (*offset.Set, error)
 	once   sync.Once
@@ -23,12 +23,12 @@ type LazyProgress struct {
 	err    error
 }
 
-// Defers implements sourcelog.Progress. It is false after an error.
+// Defers implements sourcelog.EarlierRules. It is false after an error.
 func (l *LazyProgress) Defers(rec *delay.Record, req *delay.Request) bool {
 	return l.commitOf(rec).Defers(rec, req)
 }
 
-// AcceptsAmbiguous implements sourcelog.Progress. It is false after an error.
+// AcceptsAmbiguous implements sourcelog.EarlierRules. It is false after an error.
 func (l *LazyProgress) AcceptsAmbiguous(rec *delay.Record) bool {
 	return l.commitOf(rec).AcceptsAmbiguous(rec)
 }

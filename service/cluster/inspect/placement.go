@@ -57,7 +57,7 @@ type keySample struct {
 	source   scheduler.Source
 	parser   *delay.Parser
 	now      int64
-	progress sourcelog.Progress // of the partition that is being read
+	progress sourcelog.EarlierRules // of the partition that is being read
 
 	pending map[placedName]bool
 	cancels []placement.Placed

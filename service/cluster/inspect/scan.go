@@ -101,7 +101,7 @@ type SourcePartition struct {
 	End      int64 // the log's end offset
 	Source   scheduler.Source
 	Commit   *offset.Set // may be nil
-	Progress sourcelog.Progress
+	Progress sourcelog.EarlierRules
 }
 
 // Risk reads the partition's records from a stream, and counts those that a retention would delete before they are due.

@@ -262,7 +262,7 @@ func (f *fakeSource) access(context.Context, string) (a access, _ error) {
 	return a, nil
 }
 
-func (f *fakeSource) progress(context.Context, scheduler.Source, delay.Position) sourcelog.Progress {
+func (f *fakeSource) progress(context.Context, scheduler.Source, delay.Position) sourcelog.EarlierRules {
 	return sourcelog.Unlisted{}
 }
 

@@ -28,7 +28,7 @@ type sourceReader interface {
 	// read calls yield with the records in ranges, until it returns false.
 	read(ctx context.Context, topic string, partition int32, ranges []kafkaio.Range, yield func(*delay.Record) bool) error
 	// progress returns the progress of a record's partition.
-	progress(ctx context.Context, source scheduler.Source, at delay.Position) sourcelog.Progress
+	progress(ctx context.Context, source scheduler.Source, at delay.Position) sourcelog.EarlierRules
 	access(ctx context.Context, topic string) (access, error)
 }
 
@@ -69,7 +69,7 @@ func (r kafkaReader) access(ctx context.Context, topic string) (access, error) {
 	return access{topicID: state.ID, denied: state.Operations.Denies("WRITE")}, state.Err
 }
 
-func (r kafkaReader) progress(ctx context.Context, source scheduler.Source, at delay.Position) sourcelog.Progress {
+func (r kafkaReader) progress(ctx context.Context, source scheduler.Source, at delay.Position) sourcelog.EarlierRules {
 	return inspect.LatestProgress(ctx, r.config, source, at.Topic, at.Partition)
 }
 

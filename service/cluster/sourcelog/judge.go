@@ -8,30 +8,30 @@ import (
 	"delay-scheduler/scheduler"
 )
 
-// Progress is what a partition's commit says about its records. Judge asks it only about those that the rules refuse.
-type Progress interface {
+// EarlierRules is what a partition's commit says about records that today's rules refuse, and earlier ones may have accepted.
+type EarlierRules interface {
 	// Defers reports whether the record stays pending until the due time in req.
 	Defers(rec *delay.Record, req *delay.Request) bool
 	// AcceptsAmbiguous reports whether the record was accepted before delays of ambiguous byte order were refused.
 	AcceptsAmbiguous(rec *delay.Record) bool
 }
 
-// Unlisted is the Progress of a record that no commit lists as pending, such as one that is not written yet.
+// Unlisted is the EarlierRules of a record that no commit lists as pending, such as one that is not written yet.
 type Unlisted struct{}
 
-// Defers implements Progress.
+// Defers implements EarlierRules.
 func (Unlisted) Defers(*delay.Record, *delay.Request) bool { return false }
 
-// AcceptsAmbiguous implements Progress.
+// AcceptsAmbiguous implements EarlierRules.
 func (Unlisted) AcceptsAmbiguous(*delay.Record) bool { return false }
 
-// AcceptsAmbiguous implements Progress.
+// AcceptsAmbiguous implements EarlierRules.
 func (r *Rebuild) AcceptsAmbiguous(rec *delay.Record) bool {
 	logEnd := rec.Offset + 1 // A later end gives the same answer.
 	return delay.FirstOffset(rec) < r.Set.Readings(false, logEnd).StrictFrom()
 }
 
-// Defers implements Progress.
+// Defers implements EarlierRules.
 func (r *Rebuild) Defers(rec *delay.Record, req *delay.Request) bool {
 	if r.Set == nil || rec.Offset < r.Set.Offset {
 		return false
@@ -50,8 +50,8 @@ type Outcome struct {
 
 // Judge returns what the scheduler does with a record. All code outside the partition loop must ask here, because the rules alone
 // do not say whether a refused record stays pending.
-func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, progress Progress) Outcome {
-	if parser.Ambiguous(rec) && progress.AcceptsAmbiguous(rec) {
+func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, earlier EarlierRules) Outcome {
+	if parser.Ambiguous(rec) && earlier.AcceptsAmbiguous(rec) {
 		previous := parser.StrictFrom(math.MaxInt64)
 		defer parser.StrictFrom(previous)
 	}
@@ -60,7 +60,7 @@ func Judge(source scheduler.Source, parser *delay.Parser, rec *delay.Record, pro
 		return Outcome{Request: req, Refusal: ref}
 	}
 	deferred, stillRefused := source.JudgePending(parser, rec)
-	if stillRefused != nil || !progress.Defers(rec, &deferred) {
+	if stillRefused != nil || !earlier.Defers(rec, &deferred) {
 		return Outcome{Request: req, Refusal: ref}
 	}
 	return Outcome{Request: deferred, Deferred: ref}
