@@ -20,6 +20,8 @@ type conversion struct {
 	old *Set // only the predicted commit's fingerprint, segments and skip ranges; nil: there is no conversion
 	// since has the records that were completed after the predicted commit. It is nil if some are unknown.
 	since *offsetSet
+	// incomplete is true if old lacks a restored set. since then also has every record that is found done.
+	incomplete bool
 	// unsure has the records that may have been completed under other rules. Only exactly-once keeps them. They stay unconverted, so
 	// that an owner with the earlier rules can judge them.
 	unsure      offsetSet
@@ -45,6 +47,7 @@ func (t *Tracker) beginConversion(sets []*Set) {
 	for _, s := range sets {
 		hasRoom := s == first || len(old.segments)+len(s.segments) < maxSegments-1 // Skip ranges need a segment too.
 		if s.Fingerprint != old.Fingerprint || !hasRoom {
+			t.conversion.incomplete = true
 			continue
 		}
 		old.segments = append(old.segments, s.segments...)

@@ -111,3 +111,17 @@ func TestListInCommitByDueTimeStaysValidUnderNewRules(t *testing.T) {
 		}
 	}
 }
+
+// The partition returns to a member whose last commit failed, while the stored one is predicted and has other rules.
+func TestConversionCommitsWhatOnlyMemoryKnew(t *testing.T) {
+	log, predicted := spreadLog{}, stored(t, "early-sent")
+	before := restoredUnder(t, 2, predicted)
+	log.read(before, 10)
+	finish(before, 1, log.due(1))
+
+	tr := New(Options{Fingerprint: 2})
+	tr.Restore(decoded(t, predicted), before.Memory())
+	done := log.read(tr, 10)
+	require.Contains(t, done, int64(1))
+	require.Equal(t, done, log.read(restoredUnder(t, 2, commitAlone(t, tr, 4096)), 10))
+}
