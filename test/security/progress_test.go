@@ -48,10 +48,9 @@ func progressAccess(t *testing.T, b *testkafka.Cluster) {
 	b.Grant(read)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "CREATE on it is not allowed")
 
-	create := testkafka.Access{User: user, Topic: c.ProgressTopic(), Operation: kadm.OpCreate}
-	b.Grant(create)
+	b.Grant(w.progressAccesses(user)...)
 	require.Contains(t, progressFindings(t, c)[preflight.IDProgress].Found, "a member creates it")
-	b.Revoke(create, read)
+	b.Revoke(w.progressAccesses(user)...)
 
 	due := w.scatter()
 	p := w.run(c)
