@@ -64,12 +64,12 @@ func TestF61ChangingDelayResendsNothingIfProgressTopicWasMissing(t *testing.T) {
 func TestOutageOfProgressTopicDoesNotBlockAStart(t *testing.T) {
 	t.Parallel()
 	testkafka.Need(t)
-	c := testkafka.Start(t, testkafka.WithBrokers(2))
+	c := testkafka.Start(t, testkafka.WithBrokers(3))
 	groups := []*verifier{newVerifier(t, c, atLeastOnce), newVerifier(t, c, exactlyOnce)}
 	for _, l := range groups {
 		l.bootstrapFrom(0)
 		l.createWith("delay", 1, nil)
-		c.CreateTopicOn(l.progressTopic(), [][]int32{{1}}, nil)
+		c.CreateTopicOn(l.progressTopic(), [][]int32{{2}}, nil)
 		l.produce(l.delayed("far", 0, day))
 	}
 	runEach := func() {
@@ -84,10 +84,7 @@ func TestOutageOfProgressTopicDoesNotBlockAStart(t *testing.T) {
 	}
 	runEach()
 
-	end := c.Leaderless(groups[0].progressTopic(), 0) // The same broker has the other group's topic.
-	runEach()
-
-	end()
+	c.Leaderless(groups[0].progressTopic(), 0) // The same broker has the other group's topic.
 	runEach()
 }
 

@@ -157,8 +157,9 @@ func TestOutageOfProgressTopicDelaysNoStart(t *testing.T) {
 func TestStartWaitsBrieflyForACheckThatHangs(t *testing.T) {
 	inOldAndNewGroup(t, func(t *testing.T, newGroup bool) {
 		w := newWorld(t, errHangs, newGroup)
+		w.after(startTimeout-time.Second, errHangs)
 		w.require(state{joined: newGroup})
-		w.after(map[bool]time.Duration{false: 15 * time.Second, true: time.Second}[newGroup], errHangs)
+		w.after(time.Second, errHangs)
 		w.require(healthy)
 	})
 }
@@ -167,7 +168,7 @@ func TestTopicThatIsBeingCreatedIsNotSearched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, errHangs, true)
 		w.topic.wasMissing.Store(true)
-		w.after(newGroupTimeout, nil)
+		w.after(startTimeout, nil)
 		w.require(healthy)
 		require.Zero(t, w.searches)
 		require.True(t, w.Creating())
