@@ -59,7 +59,7 @@ func TestRestartSearchesOnlyWhatIsNewAfterPartitionsWereAdded(t *testing.T) {
 
 func TestRepairsReadAtMostThreeTimesTheLog(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ timers, every, size int }{{9000, 22, 1000}, {40_000, 1, 300}} {
+	for _, tc := range []struct{ timers, every, size int }{{18_000, 22, 1000}, {40_000, 1, 300}} {
 		t.Run(fmt.Sprintf("one in %d", tc.every), func(t *testing.T) {
 			t.Parallel()
 			s := newTwoPartitionShop(t)
