@@ -78,7 +78,8 @@ func (d *deployment) roll(from, to version) {
 	d.changeTarget(to, len(members), "resume", paused)
 	d.requireDelivered(paused, backlog)
 	for _, s := range members {
-		s.awaitUnheld(0)
+		require.NotContains(t, s.degraded(), "held")
+		s.requireMetadataAccepted()
 	}
 	for _, s := range members {
 		s.stop()
