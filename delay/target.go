@@ -20,13 +20,13 @@ const (
 // pattern matching and no allocation.
 type targets struct {
 	rules   *Rules
-	known   map[string]*verdict
-	last    *verdict // the result for the previous record, which usually has the same target
-	scratch []byte   // buffer for building a derived name
+	known   map[string]*targetCheck
+	last    *targetCheck // the result for the previous record, which usually has the same target
+	scratch []byte       // buffer for building a derived name
 }
 
-// verdict is the cached result of checking one target name.
-type verdict struct {
+// targetCheck is the cached result of checking one target name.
+type targetCheck struct {
 	name   string
 	source bool   // the target is itself a source
 	why    string // why the target is refused; empty if it is allowed
@@ -117,14 +117,14 @@ func (p *Parser) readHops(f *fields, q *Request) *Refusal {
 }
 
 // judge checks a target name against the rules, or returns the cached result.
-func (t *targets) judge(name []byte) *verdict {
+func (t *targets) judge(name []byte) *targetCheck {
 	if t.last != nil && t.last.name == string(name) {
 		return t.last
 	}
 	v := t.known[string(name)]
 	if v == nil {
 		if len(name) > maxTopicName {
-			return &verdict{why: illegal} // Do not cache an overlong name, which could take any amount of memory.
+			return &targetCheck{why: illegal} // Do not cache an overlong name, which could take any amount of memory.
 		}
 		v = t.decide(string(name))
 		t.remember(v)
@@ -134,10 +134,10 @@ func (t *targets) judge(name []byte) *verdict {
 }
 
 // remember caches the result of checking a target name. If the cache is full, it is emptied first.
-func (t *targets) remember(v *verdict) {
+func (t *targets) remember(v *targetCheck) {
 	switch {
 	case t.known == nil:
-		t.known = make(map[string]*verdict)
+		t.known = make(map[string]*targetCheck)
 	case len(t.known) >= maxVerdicts:
 		clear(t.known)
 	}
@@ -146,8 +146,8 @@ func (t *targets) remember(v *verdict) {
 
 const illegal = " is not a legal topic name"
 
-func (t *targets) decide(name string) *verdict {
-	v := &verdict{name: name}
+func (t *targets) decide(name string) *targetCheck {
+	v := &targetCheck{name: name}
 	if !ValidTopic(name) {
 		v.why = illegal
 		return v

@@ -42,7 +42,7 @@ func (f *Forwarder) Acks(acks []kafkaio.Ack) {
 
 // success sums up consecutive acknowledged records of one lane, so that the lane is updated once for all of them.
 type success struct {
-	lane   *lane
+	lane   *sharedLane
 	second int32 // when the records were passed to the producer, in whole seconds of boot time
 	n      int
 	bytes  int64

@@ -7,8 +7,8 @@ import "time"
 type admission struct {
 	capacity      capacity
 	transactional bool
-	contended     map[*lane]struct{} // the lanes in which ports wait for capacity or have some reserved
-	granting      bool               // capacity may be reserved for a port that has not used it yet, so check often for expiry
+	contended     map[*sharedLane]struct{} // the lanes in which ports wait for capacity or have some reserved
+	granting      bool                     // capacity may be reserved for a port that has not used it yet, so check often for expiry
 	maintenance   wakeup
 }
 
@@ -17,12 +17,12 @@ func newAdmission(o *Options, maintenance wakeup) admission {
 	if o.Transactional {
 		c.alone = c.shared
 	}
-	return admission{capacity: c, transactional: o.Transactional, contended: map[*lane]struct{}{}, maintenance: maintenance}
+	return admission{capacity: c, transactional: o.Transactional, contended: map[*sharedLane]struct{}{}, maintenance: maintenance}
 }
 
 // admit reserves in-flight capacity in l for as many records of the given sizes as may be sent now, and returns their number. If
 // some do not fit, it queues the port, to be woken when there is room.
-func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time.Duration) int {
+func (a *admission) admit(l *sharedLane, p *Port, sizes []int64, second int32, at time.Duration) int {
 	if !l.sendable() || !l.waiting.takeTurn(p) {
 		a.enqueue(l, newWaiter(p, sizes))
 		return 0
@@ -57,13 +57,13 @@ func (a *admission) admit(l *lane, p *Port, sizes []int64, second int32, at time
 	return n
 }
 
-func (a *admission) enqueue(l *lane, t waiter) {
+func (a *admission) enqueue(l *sharedLane, t waiter) {
 	l.waiting.add(t)
 	a.contended[l] = struct{}{}
 }
 
 // release frees the in-flight capacity that n records of a lane were using. second is the send time that all of them share.
-func (a *admission) release(l *lane, second int32, n int, bytes int64) {
+func (a *admission) release(l *sharedLane, second int32, n int, bytes int64) {
 	l.inFlight -= n
 	if second != unsealed {
 		l.unanswered.remove(second, n)
@@ -73,7 +73,7 @@ func (a *admission) release(l *lane, second int32, n int, bytes int64) {
 
 // serve reserves free in-flight capacity for the ports that wait for a lane, in order, and wakes them. Call it after any lane
 // releases capacity, a lane changes state, a port sends or a reservation expires. Otherwise a port could wait for ever.
-func (a *admission) serve(l *lane, at time.Duration) {
+func (a *admission) serve(l *sharedLane, at time.Duration) {
 	q := &l.waiting
 	q.expire(at)
 	for len(q.waiters) > 0 && l.sendable() {
@@ -114,7 +114,7 @@ func (a *admission) wake(p *Port) {
 }
 
 // batches reports whether a lane's records are collected for a transaction instead of being produced at once.
-func (a *admission) batches(l *lane) bool { return a.transactional && l.state == healthy }
+func (a *admission) batches(l *sharedLane) bool { return a.transactional && l.state == healthy }
 
 // expireGrants takes back capacity that was reserved for a port and not used in time, and offers it to the next
 // waiting ports. It reports whether any capacity is still reserved.
@@ -128,4 +128,4 @@ func (a *admission) expireGrants(at time.Duration) bool {
 }
 
 // forget stops offering free capacity to the ports that wait for l. Call it when the lane is dropped.
-func (a *admission) forget(l *lane) { delete(a.contended, l) }
+func (a *admission) forget(l *sharedLane) { delete(a.contended, l) }

@@ -43,7 +43,7 @@ func (h *batchedBytes) add(p *Port, bytes int64) {
 // requestFlush asks the ports to commit the records that wait for a transaction, to free the lane's in-flight capacity. It does
 // nothing if running transactions use most of that capacity. Waiting for them frees more, and an extra small transaction costs as
 // much as a large one. Called with Forwarder.mu held.
-func (l *lane) requestFlush() {
+func (l *sharedLane) requestFlush() {
 	if 2*l.batched.bytes < l.used {
 		return
 	}

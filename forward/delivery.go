@@ -10,7 +10,7 @@ import (
 type delivery struct {
 	entry bucket.Entry
 	port  *Port
-	lane  *lane
+	lane  *sharedLane
 	bytes int64 // in-flight capacity that the record uses
 	epoch uint32
 	// second is when the record was sent, in seconds of boot time. It is the constant unsealed while the

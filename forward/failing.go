@@ -78,7 +78,7 @@ func (c *failingTargets) read() (targets, sources map[string]bool) {
 	return targets, sources
 }
 
-func (c *failingTargets) label(l *lane, at time.Duration) string {
+func (c *failingTargets) label(l *sharedLane, at time.Duration) string {
 	limit := maxUnprovenLabels
 	if l.written || l.parent != nil {
 		limit = maxTargetLabels

@@ -24,7 +24,7 @@ func (f *Forwarder) UsePauses(paused func(target string) bool) {
 // noteRefusal tracks how long a target has been missing or forbidden. After Options.GiveUpAfter, its records are
 // dead-lettered, unless Options.WaitsFor exempts it. A successful write resets the timer. A successful metadata probe does
 // not, because a topic may be visible and still deny writes.
-func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
+func (pr *prober) noteRefusal(l *sharedLane, err *kafkaio.Error, at time.Duration) {
 	reason, refuses := refusalOf(err.Class)
 	if !refuses || pr.lanes.paused(l.target) {
 		return
@@ -56,7 +56,7 @@ func (pr *prober) noteRefusal(l *lane, err *kafkaio.Error, at time.Duration) {
 // mayGiveUp reports whether a lane's records may be dead-lettered now, because their target has long been missing or forbidden.
 // If the brokers last confirmed that more than answerLife ago, it returns false and triggers a new probe at once. The probe's
 // result wakes the waiting ports.
-func (pr *prober) mayGiveUp(l *lane, at time.Duration) bool {
+func (pr *prober) mayGiveUp(l *sharedLane, at time.Duration) bool {
 	if !l.givenUp() {
 		return false
 	}

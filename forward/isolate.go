@@ -59,7 +59,7 @@ func (p *Port) SendPart(target string, part delay.Part, entries []bucket.Entry) 
 
 // addSuspect creates the lane of a partition that the caller of SendPart says is failing, perhaps as a previous process found.
 // The lane first sends only a few test records. addSuspect returns nil if the partition cannot be isolated now.
-func (t *laneTable) addSuspect(l *lane, part delay.Part, at time.Duration) *lane {
+func (t *laneTable) addSuspect(l *sharedLane, part delay.Part, at time.Duration) *sharedLane {
 	if l.state != healthy || l.isDLQ {
 		return nil
 	}
@@ -72,8 +72,8 @@ func (t *laneTable) addSuspect(l *lane, part delay.Part, at time.Duration) *lane
 }
 
 // part returns the separate lane of one of the target's partitions, or nil. Only a partition that has failed gets one.
-func (l *lane) part(index int32) *lane {
-	i := slices.IndexFunc(l.parts, func(own *lane) bool { return own.partition.Index == index })
+func (l *sharedLane) part(index int32) *sharedLane {
+	i := slices.IndexFunc(l.parts, func(own *sharedLane) bool { return own.partition.Index == index })
 	if i < 0 {
 		return nil
 	}
@@ -83,11 +83,11 @@ func (l *lane) part(index int32) *lane {
 // submitted reports whether every Send call that began before a failure has handed its records to the producer. The failure may be
 // that of lane l or of one of the target's partitions. Calls that began later are ignored, because a busy target may always have
 // one in progress for its healthy partitions.
-func (l *lane) submitted() bool {
+func (l *sharedLane) submitted() bool {
 	if l.submitting.Load() > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(cmp.Or(l.parent, l).parts, func(own *lane) bool {
+	return !slices.ContainsFunc(cmp.Or(l.parent, l).parts, func(own *sharedLane) bool {
 		if own.before != nil && own.before.Load() > 0 {
 			return true
 		}
@@ -97,7 +97,7 @@ func (l *lane) submitted() bool {
 
 // resetSubmitting starts a new count of the Send calls that have not handed their records to the producer yet. It returns the
 // old counter, which the calls already in progress still use.
-func (l *lane) resetSubmitting() (before *atomic.Int32) {
+func (l *sharedLane) resetSubmitting() (before *atomic.Int32) {
 	before = l.submitting
 	l.submitting = new(atomic.Int32)
 	return before
@@ -109,7 +109,7 @@ func (l *lane) resetSubmitting() (before *atomic.Int32) {
 //   - no other partition of the target is healthy;
 //   - there are too many lanes; or
 //   - l is for a dead-letter topic, whose records wait in one queue for all partitions.
-func (t *laneTable) isolate(l *lane, err *kafkaio.Error, at time.Duration) *lane {
+func (t *laneTable) isolate(l *sharedLane, err *kafkaio.Error, at time.Duration) *sharedLane {
 	if err.Class != kafkaio.Transient || l.isDLQ {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (t *laneTable) isolate(l *lane, err *kafkaio.Error, at time.Duration) *lane
 }
 
 // addPartition creates the lane of one partition of target l. It returns nil if there are too many lanes.
-func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *lane {
+func (t *laneTable) addPartition(l *sharedLane, part delay.Part, at time.Duration) *sharedLane {
 	own := newLane(l.target, at)
 	own.name = l.target + "/" + strconv.Itoa(int(part.Index)) // cannot collide with a topic name
 	own.state = healthy
@@ -154,7 +154,7 @@ func (t *laneTable) addPartition(l *lane, part delay.Part, at time.Duration) *la
 
 // publishIsolated updates the list of a target's failing partitions, which Port.Apart returns. Port.Send accepts nothing until
 // its caller has read the new list. That keeps records for those partitions out of the lane of the whole target.
-func (t *laneTable) publishIsolated(parent *lane) {
+func (t *laneTable) publishIsolated(parent *sharedLane) {
 	var parts []delay.Part
 	for _, own := range parent.parts {
 		if own.state != healthy {
@@ -178,9 +178,9 @@ func (t *laneTable) publishIsolated(parent *lane) {
 	t.isolated.Store(&all)
 }
 
-func (t *laneTable) removePartition(own *lane) {
+func (t *laneTable) removePartition(own *sharedLane) {
 	parent := own.parent
-	parent.parts = slices.DeleteFunc(parent.parts, func(l *lane) bool { return l == own })
+	parent.parts = slices.DeleteFunc(parent.parts, func(l *sharedLane) bool { return l == own })
 	t.partitions--
 	t.publishIsolated(parent)
 }

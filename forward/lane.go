@@ -31,9 +31,9 @@ func (s laneState) String() string { return stateNames[s] }
 // notYet is the boot time of an event that has not happened.
 const notYet = time.Duration(-1)
 
-// lane is the send state of one target topic, or of one failing partition of it. Forwarder.mu protects all
+// sharedLane is the send state of one target topic, or of one failing partition of it, for all ports. Forwarder.mu protects all
 // fields except the atomic ones.
-type lane struct {
+type sharedLane struct {
 	name   string // the topic, or topic/partition
 	target string
 	state  laneState
@@ -73,11 +73,11 @@ type lane struct {
 
 	// parts holds the separate lanes of the target's failing partitions, and isolated lists those partitions for Port.Apart.
 	// Both are nil in a partition's own lane.
-	parts    []*lane
+	parts    []*sharedLane
 	isolated *isolatedSet
 	// These fields are set only in the lane of a single failing partition. parent is the lane of the whole target. before counts
 	// the Send calls for that target which began before the partition failed and have not reached the producer yet.
-	parent    *lane
+	parent    *sharedLane
 	partition delay.Part
 	before    *atomic.Int32
 }
@@ -96,8 +96,8 @@ type health struct {
 	refused     refusals
 }
 
-func newLane(target string, at time.Duration) *lane {
-	return &lane{
+func newLane(target string, at time.Duration) *sharedLane {
+	return &sharedLane{
 		name: target, target: target, state: resolving, since: at, usedAt: at, stuckAt: notYet,
 		health: health{nextProbe: at, probedAt: notYet, hurry: make(wakeup, 1), refused: noRefusals()}, submitting: new(atomic.Int32),
 	}
@@ -105,7 +105,7 @@ func newLane(target string, at time.Duration) *lane {
 
 // noteError keeps an error for LaneStatus. A partition's lane is dropped when it recovers, so the error is
 // also kept in the target's lane.
-func (l *lane) noteError(err *kafkaio.Error, at time.Duration) {
+func (l *sharedLane) noteError(err *kafkaio.Error, at time.Duration) {
 	for ; l != nil; l = l.parent {
 		l.lastErr = err
 		l.lastErrAt = at
@@ -126,7 +126,7 @@ func noRefusals() refusals { return refusals{firstAt: notYet, probeOKAt: notYet}
 // ongoing reports whether the target has been found missing or forbidden since the last successful write or pause.
 func (r *refusals) ongoing() bool { return r.firstAt != notYet }
 
-func (l *lane) sendable() bool {
+func (l *sharedLane) sendable() bool {
 	if l.state == recovering {
 		return l.trials == 0 && l.txnTrials == 0
 	}
@@ -134,11 +134,11 @@ func (l *lane) sendable() bool {
 }
 
 // parkedAsRefused reports whether the lane is parked, and its target has been found missing, forbidden or invalid.
-func (l *lane) parkedAsRefused() bool { return l.state == parked && l.refused.ongoing() }
+func (l *sharedLane) parkedAsRefused() bool { return l.state == parked && l.refused.ongoing() }
 
 // givenUp reports whether the forwarder has stopped waiting for the target, and dead-letters its records. It is true only while
 // the latest error says that the target is missing, forbidden or invalid. During a cluster outage the records wait instead.
-func (l *lane) givenUp() bool {
+func (l *sharedLane) givenUp() bool {
 	if l.state != parked || l.refused.reason == nil {
 		return false
 	}

@@ -90,7 +90,7 @@ func (p *Port) StopWaiting(target string) {
 	f := p.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	leave := func(l *lane) {
+	leave := func(l *sharedLane) {
 		if l != nil && l.state != healthy {
 			l.waiting.leave(p)
 			f.admission.serve(l, f.boot())

@@ -45,7 +45,7 @@ func (pr *prober) parkFor(s *delivery, err *kafkaio.Error, at time.Duration) {
 }
 
 // park stops sending on a lane because its target is failing, and starts probing it.
-func (pr *prober) park(l *lane, err *kafkaio.Error, at time.Duration) {
+func (pr *prober) park(l *sharedLane, err *kafkaio.Error, at time.Duration) {
 	first := l.state != parked
 	l.err = err
 	l.noteError(err, at)
@@ -73,7 +73,7 @@ func (pr *prober) park(l *lane, err *kafkaio.Error, at time.Duration) {
 // scheduleProbe sets the time of a failing lane's next probe. The backoff is random, to spread out lanes that failed together. A
 // missing or forbidden target gets an extra probe when Options.GiveUpAfter expires. Its records are dead-lettered only once it has
 // failed again after that time.
-func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
+func (pr *prober) scheduleProbe(l *sharedLane, at time.Duration) {
 	backoff := wait.Backoff(pr.opts.ProbeMin, pr.opts.ProbeMax, l.failed)
 	l.failed++
 	l.nextProbe = at + pr.opts.ProbeMin + rand.N(backoff-pr.opts.ProbeMin+1)
@@ -84,7 +84,7 @@ func (pr *prober) scheduleProbe(l *lane, at time.Duration) {
 	}
 }
 
-func (pr *prober) start(l *lane) {
+func (pr *prober) start(l *sharedLane) {
 	if l.quit != nil || pr.producer.closed {
 		return
 	}
@@ -94,7 +94,7 @@ func (pr *prober) start(l *lane) {
 }
 
 // run probes a lane's target until the cluster reports it writable.
-func (pr *prober) run(ctx context.Context, l *lane, quit <-chan struct{}) {
+func (pr *prober) run(ctx context.Context, l *sharedLane, quit <-chan struct{}) {
 	for {
 		// Arm no timer for a zero wait: under the race detector, two expired timers in one synctest
 		// bubble can crash the runtime (seen with Go 1.26).
@@ -123,7 +123,7 @@ func (pr *prober) run(ctx context.Context, l *lane, quit <-chan struct{}) {
 	}
 }
 
-func resolve(ctx context.Context, p kafkaio.Producer, l *lane) *kafkaio.Error {
+func resolve(ctx context.Context, p kafkaio.Producer, l *sharedLane) *kafkaio.Error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if l.parent != nil {
@@ -132,7 +132,7 @@ func resolve(ctx context.Context, p kafkaio.Producer, l *lane) *kafkaio.Error {
 	return p.Resolve(ctx, l.target)
 }
 
-func (pr *prober) untilProbe(l *lane) time.Duration {
+func (pr *prober) untilProbe(l *sharedLane) time.Duration {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	if !l.submitted() || pr.producer.current == nil {
@@ -142,7 +142,7 @@ func (pr *prober) untilProbe(l *lane) time.Duration {
 }
 
 // beginProbe marks a probe as running and returns the producer to ask. It returns nil if the lane was dropped.
-func (pr *prober) beginProbe(l *lane, quit <-chan struct{}) kafkaio.Producer {
+func (pr *prober) beginProbe(l *sharedLane, quit <-chan struct{}) kafkaio.Producer {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	select {
@@ -155,7 +155,7 @@ func (pr *prober) beginProbe(l *lane, quit <-chan struct{}) kafkaio.Producer {
 }
 
 // endProbe applies the result of a probe, and reports whether probing is finished.
-func (pr *prober) endProbe(l *lane, err *kafkaio.Error) bool {
+func (pr *prober) endProbe(l *sharedLane, err *kafkaio.Error) bool {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	at := pr.boot()
@@ -184,7 +184,7 @@ func (pr *prober) endProbe(l *lane, err *kafkaio.Error) bool {
 
 // probeSucceeded lets a new lane send freely. A lane that had failed is now recovering, and may send only a few test records,
 // because a topic that is visible in metadata may still reject writes.
-func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
+func (pr *prober) probeSucceeded(l *sharedLane, at time.Duration) {
 	l.quit = nil
 	l.refused.probeOKAt = at
 	l.since = at
@@ -199,7 +199,7 @@ func (pr *prober) probeSucceeded(l *lane, at time.Duration) {
 
 // writeSucceeded resets a lane's backoff, and lets a recovering lane send freely again. It ignores the ack of a
 // record that was sent before the lane's latest failure, which has an older epoch.
-func (pr *prober) writeSucceeded(l *lane, epoch uint32, at time.Duration) {
+func (pr *prober) writeSucceeded(l *sharedLane, epoch uint32, at time.Duration) {
 	if epoch != l.epoch.Load() {
 		return
 	}
@@ -249,7 +249,7 @@ type laneLog struct {
 }
 
 // write logs a lane's state change. It is rate-limited, because record headers can name any number of targets.
-func (g *laneLog) write(at time.Duration, what string, l *lane, err *kafkaio.Error) {
+func (g *laneLog) write(at time.Duration, what string, l *sharedLane, err *kafkaio.Error) {
 	if !g.limit.take(at) {
 		g.unlogged++
 		return

@@ -13,7 +13,7 @@ import (
 // reservation is in-flight capacity that is set aside for n records in a lane. Until the reservation is used
 // or cancelled, the counter lane.submitting includes it as a send in progress.
 type reservation struct {
-	lane       *lane
+	lane       *sharedLane
 	submitting *atomic.Int32
 	producer   kafkaio.Producer
 	epoch      uint32
@@ -52,7 +52,7 @@ func (r *reservation) metered() bool { return r.lane.meter != nil && !r.toDLQ }
 
 // lane returns a target's lane, and creates it if needed. It returns nil if the producer is unusable, Options.MaxLanes is
 // reached, or the rate limit on topic metadata lookups is exceeded. p is nil for queued dead letters. Called with mu held.
-func (f *Forwarder) lane(target string, p *Port, at time.Duration) *lane {
+func (f *Forwarder) lane(target string, p *Port, at time.Duration) *sharedLane {
 	if !f.producer.usable() {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (f *Forwarder) reserve(p *Port, target string, sizes []int64, at time.Durat
 
 // reserveFor reserves in-flight capacity in l. If l's target has been missing or forbidden for too long, it reserves in the lane
 // of the dead-letter topic instead. Called with mu held.
-func (f *Forwarder) reserveFor(l *lane, p *Port, sizes []int64, at time.Duration) reservation {
+func (f *Forwarder) reserveFor(l *sharedLane, p *Port, sizes []int64, at time.Duration) reservation {
 	if !f.prober.mayGiveUp(l, at) {
 		return f.reserveIn(l, p, sizes, at)
 	}
@@ -123,7 +123,7 @@ func (f *Forwarder) reserveDLQLocked(p *Port, sizes []int64, at time.Duration) r
 	return r
 }
 
-func (f *Forwarder) reserveIn(l *lane, p *Port, sizes []int64, at time.Duration) reservation {
+func (f *Forwarder) reserveIn(l *sharedLane, p *Port, sizes []int64, at time.Duration) reservation {
 	second := secondOf(at)
 	if f.admission.batches(l) {
 		second = unsealed

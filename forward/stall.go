@@ -49,7 +49,7 @@ func (u *unanswered) find(second int32) int {
 
 // stalled returns a message about the lane's records that have had no produce response for stalledAfter, or "" if there are
 // none. throttled is true if a broker quota is the cause. Called with mu held.
-func (f *Forwarder) stalled(l *lane, at time.Duration) (detail string, throttled bool) {
+func (f *Forwarder) stalled(l *sharedLane, at time.Duration) (detail string, throttled bool) {
 	u := l.unanswered
 	n := 0
 	for _, h := range u {

@@ -59,7 +59,7 @@ func (f *Forwarder) Lanes() []LaneStatus {
 
 // presumedRecovered reports whether a lane's error is over, although no write has confirmed that. Without a record to test the
 // target, that write may never come. Called with mu held.
-func (f *Forwarder) presumedRecovered(l *lane, at time.Duration) bool {
+func (f *Forwarder) presumedRecovered(l *sharedLane, at time.Duration) bool {
 	return l.state == recovering && (l.probeFailed || !f.affectsRecords(l, at))
 }
 
@@ -109,7 +109,7 @@ func (f *Forwarder) Degraded() []kafkaio.Trouble {
 }
 
 // failure returns why a lane's records wait or are dead-lettered, or "" if they do not. Called with mu held.
-func (f *Forwarder) failure(l *lane, at time.Duration) string {
+func (f *Forwarder) failure(l *sharedLane, at time.Duration) string {
 	// A topic that denies only writes passes every probe, so only a write shows that it has recovered.
 	deniedWrite := l.refused.ongoing() && !l.probeFailed
 	unconfirmed := l.state == recovering && deniedWrite
@@ -128,7 +128,7 @@ func (f *Forwarder) failure(l *lane, at time.Duration) string {
 const wantedFor = 6 * time.Second
 
 // affectsRecords reports whether records wait for a failing lane, or were dead-lettered because of it. Called with mu held.
-func (f *Forwarder) affectsRecords(l *lane, at time.Duration) bool {
+func (f *Forwarder) affectsRecords(l *sharedLane, at time.Duration) bool {
 	switch {
 	case !l.waiting.empty(), l.inFlight > 0, f.dlq.count(l.name) > 0:
 		return true

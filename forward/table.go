@@ -18,7 +18,7 @@ type laneTable struct {
 	meter     func(target string) Meter // see Forwarder.UseMeters
 
 	limit        int // Options.MaxLanes
-	byName       map[string]*lane
+	byName       map[string]*sharedLane
 	partitions   int                                     // the number of lanes of isolated partitions
 	isolated     atomic.Pointer[map[string]*isolatedSet] // by target; nil if no partition is isolated
 	names        nameCache
@@ -28,7 +28,7 @@ type laneTable struct {
 
 func newLaneTable(limit int, a *admission, dlq *dlqQueues) laneTable {
 	return laneTable{
-		admission: a, dlq: dlq, limit: limit, byName: map[string]*lane{},
+		admission: a, dlq: dlq, limit: limit, byName: map[string]*sharedLane{},
 		paused: func(string) bool { return false },
 		meter:  func(string) Meter { return nil },
 		names:  newNameCache(namesPerLane * limit), waitingPorts: map[*Port]struct{}{},
@@ -39,7 +39,7 @@ func newLaneTable(limit int, a *admission, dlq *dlqQueues) laneTable {
 
 // create adds a lane for a target. If the target is remembered as missing, forbidden or invalid, the lane starts in the failed
 // state (parked). create returns nil if Options.MaxLanes is reached or the rate limit on metadata lookups is exceeded.
-func (t *laneTable) create(target string, p *Port, at time.Duration) *lane {
+func (t *laneTable) create(target string, p *Port, at time.Duration) *sharedLane {
 	known, isKnown := t.names.get(target)
 	askAt := at
 	if isKnown {
@@ -110,12 +110,12 @@ func (t *laneTable) mayLookUp(p *Port, isKnown bool, at time.Duration) bool {
 	return p == nil || p.lookups.take(at)
 }
 
-func (t *laneTable) idle(l *lane) bool {
+func (t *laneTable) idle(l *sharedLane) bool {
 	return t.unused(l) && l.waiting.empty()
 }
 
 // unused reports whether a lane has no work in progress, so that it can be evicted.
-func (t *laneTable) unused(l *lane) bool {
+func (t *laneTable) unused(l *sharedLane) bool {
 	return l.inFlight == 0 && l.submitted() && !l.probing && len(l.parts) == 0 && t.dlq.count(l.name) == 0
 }
 
@@ -127,7 +127,7 @@ func (t *laneTable) makeRoom() bool { return len(t.byName) < t.limit || t.evict(
 // failing lanes. In each class, the lane that was used or probed longest ago goes first.
 func (t *laneTable) evict() bool {
 	var (
-		best      *lane
+		best      *sharedLane
 		bestRank  int
 		bestSince time.Duration
 	)
@@ -152,7 +152,7 @@ func (t *laneTable) evict() bool {
 
 // evictionRank says how readily a lane may be dropped when Options.MaxLanes is reached. The highest rank goes first, and rank 0
 // is never dropped. since is when the lane was last used or probed; among equal ranks, the oldest lane goes first.
-func (t *laneTable) evictionRank(l *lane) (rank int, since time.Duration) {
+func (t *laneTable) evictionRank(l *sharedLane) (rank int, since time.Duration) {
 	switch {
 	case !t.unused(l):
 		return 0, 0
@@ -168,7 +168,7 @@ func (t *laneTable) evictionRank(l *lane) (rank int, since time.Duration) {
 
 // drop removes a lane. If its topic is missing, forbidden or invalid, the error is remembered, and a later lane for that topic
 // starts with it.
-func (t *laneTable) drop(l *lane) {
+func (t *laneTable) drop(l *sharedLane) {
 	delete(t.byName, l.name)
 	t.admission.forget(l)
 	if l.quit != nil {

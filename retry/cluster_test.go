@@ -130,7 +130,7 @@ func (k *cluster) store(generation int, c kafkaio.Commit, with ...delay.Outgoing
 		k.t.Errorf("metadata of %v: %v", at, err)
 		return nil
 	}
-	known := newProgress(offset.TopicID{1}, 1, c.Offset, set)
+	known := newTaskList(offset.TopicID{1}, 1, c.Offset, set)
 	for i := c.Offset; i < int64(len(k.logs[at])); i++ {
 		if known.read(i) && !k.done[at][i] {
 			k.t.Errorf("%v: the metadata calls %d done, and it is not", at, i)

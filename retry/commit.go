@@ -32,7 +32,7 @@ func (c *sentCommit) is(claim *kafkaio.Claim) bool {
 // transactional, is in flight at a time, because the broker could store two commits in either order.
 type committer struct {
 	interval time.Duration
-	progress *progress
+	progress *taskList
 	lease    *lease
 	log      *zap.Logger
 

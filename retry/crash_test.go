@@ -385,7 +385,7 @@ func TestSuspectThatIsolationDoesNotReachIsForgotten(t *testing.T) {
 	o := crashOptions().WithDefaults()
 	for next, blamed := range map[int64]bool{crashRecords: false, 1e6 + 1: true} {
 		c := crashCount{opts: &o, crashMark: crashMark{isolateAfter, suspect{1e6, o.MaxCrashes}}, cleared: crashRecords}
-		c.review(time.Now(), &progress{next: next, first: &task{offset: 1}})
+		c.review(time.Now(), &taskList{next: next, first: &task{offset: 1}})
 		require.Equal(t, blamed, c.exceeded(1e6))
 	}
 }

@@ -49,7 +49,7 @@ func (c *crashCount) mark(working bool, alone *task) crashMark {
 }
 
 // review forgets the crashes once the partition is past all records that can have caused them.
-func (c *crashCount) review(now time.Time, g *progress) {
+func (c *crashCount) review(now time.Time, g *taskList) {
 	if g.first != nil || c.lastPending.IsZero() {
 		c.lastPending = now
 	}
@@ -66,7 +66,7 @@ func (c *crashCount) review(now time.Time, g *progress) {
 	c.reset()
 }
 
-func (c *crashCount) passed(now time.Time, g *progress) bool {
+func (c *crashCount) passed(now time.Time, g *taskList) bool {
 	reach := crashIntervals * c.opts.CommitInterval
 	if c.isolating() {
 		searched := c.cleared >= crashRecords || c.clearedTime >= reach*time.Duration(c.opts.Workers)

@@ -56,7 +56,7 @@ type partition struct {
 	retrier  retrier
 	outbox   outbox
 	waiting  waitingMeter
-	progress progress
+	progress taskList
 	commits  committer
 	lease    lease
 	drains   drains
@@ -82,7 +82,7 @@ func newPartition(c *Consumer, claim kafkaio.Claim) *partition {
 		retrier:  retrier{opts: &c.opts, backoff: c.backoff, route: route},
 		outbox:   outbox{dlq: route.dlq, log: log, metrics: m, byTopic: map[string]*destination{}},
 		waiting:  waitingMeter{bytes: &c.waiting, records: m.waiting},
-		progress: newProgress(claim.TopicID, c.nonce, max(claim.Committed, 0), known),
+		progress: newTaskList(claim.TopicID, c.nonce, max(claim.Committed, 0), known),
 		lease:    lease{clock: &c.clock, duration: c.parts.Lease},
 	}
 	p.ownerCtx, p.revoke = context.WithCancelCause(context.Background())

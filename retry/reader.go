@@ -31,7 +31,7 @@ func restore(claim *kafkaio.Claim) (*offset.Set, offset.Position) {
 type reader struct {
 	source   Log
 	claim    *kafkaio.Claim
-	progress *progress
+	progress *taskList
 	commits  *committer
 	log      *zap.Logger
 	metrics  *partitionMetrics

@@ -106,7 +106,7 @@ func TestHandlerKeepsRecordAfterFetchBufferIsReused(t *testing.T) {
 }
 
 func TestCommitFromAnotherClusterIsIgnoredIfOffsetIsUntranslated(t *testing.T) {
-	g := newProgress(offset.TopicID{9}, 1, 500, nil)
+	g := newTaskList(offset.TopicID{9}, 1, 500, nil)
 	metadata := g.encode(metadataLimit, nil).Metadata
 	for committed, want := range map[int64]int64{480: 480, 500: -1} {
 		claim := kafkaio.Claim{TopicID: offset.TopicID{1}, Committed: committed, Metadata: metadata, Epoch: offset.EpochOf(3)}

@@ -20,8 +20,8 @@ const (
 	forRebalance drainReason = iota
 	forStop
 	forTruncation
-	forDecision // an operator has decided whether to send or drop the held records
-	forRecorder // the partition must be read again, so that its progress fits in the commit metadata
+	forDecision  // an operator has decided whether to send or drop the held records
+	forRereading // a hold has begun or grown, and must meet the records that were read before
 	drainReasons
 )
 

@@ -13,11 +13,11 @@ type judging struct {
 	*Tracker
 
 	r        *rand.Rand
-	verdicts map[int64]Verdict
+	verdicts map[int64]CopyVerdict
 }
 
 func newJudging(seed uint64) *judging {
-	j := &judging{Tracker: New(Options{}), r: rand.New(rand.NewPCG(seed, 3)), verdicts: map[int64]Verdict{}}
+	j := &judging{Tracker: New(Options{}), r: rand.New(rand.NewPCG(seed, 3)), verdicts: map[int64]CopyVerdict{}}
 	j.ExpectCopies()
 	j.ObserveLog(0, 0)
 	return j

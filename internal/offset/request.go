@@ -52,7 +52,7 @@ func (s *Set) Answers(request int64) bool {
 
 // VerdictOn returns CopyAccepted or CopyRejected for the copy of a pending record at an offset. known is false if the partition's
 // owner has not decided yet, or if the commit has dropped the decision to save space. s may be nil.
-func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
+func (s *Set) VerdictOn(offset int64) (_ CopyVerdict, known bool) {
 	judged := s != nil && s.judgedAll && offset < s.copies.judged
 	if !judged {
 		return CopyRejected, false
@@ -68,7 +68,7 @@ func (s *Set) VerdictOn(offset int64) (_ Verdict, known bool) {
 
 // EarlierVerdictOn is like VerdictOn, for an owner that reads the log from below this commit's watermark. The first range of
 // rejected copies there is not trusted without WithLogStart: it may have been merged before Kafka deleted its beginning. s may be nil.
-func (s *Set) EarlierVerdictOn(offset int64) (_ Verdict, known bool) {
+func (s *Set) EarlierVerdictOn(offset int64) (_ CopyVerdict, known bool) {
 	verdict, known := s.VerdictOn(offset)
 	rejected := known && verdict != CopyAccepted
 	if !rejected || offset >= s.Offset {

@@ -62,7 +62,7 @@ func link(want map[int]sourceRecord) {
 }
 
 // checkCancel checks that neither a cancel record nor a record that was cancelled in time was delivered.
-func (v *Verdict) checkCancel(n int, w sourceRecord, copies []arrived) {
+func (v *Result) checkCancel(n int, w sourceRecord, copies []arrived) {
 	switch w.duty() {
 	case deliver, asAnswered:
 	case consume:

@@ -18,7 +18,7 @@ type entry struct {
 	change       func(*arrived)
 }
 
-func judged(log []entry) Verdict {
+func judged(log []entry) Result {
 	want, got := map[int]sourceRecord{}, map[int][]arrived{}
 	for i, e := range log {
 		n := len(log) - i // Number the records backwards: the check must order them by offset.

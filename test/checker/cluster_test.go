@@ -16,7 +16,7 @@ import (
 var chaosPart = flag.String("chaos.part", "", "part of TestFullChaos to run: 1 to 8, or all")
 
 // onCluster runs three schedulers on three brokers, with cancels, replacements, retries and dead letters.
-func onCluster(t *testing.T, args ...string) Verdict {
+func onCluster(t *testing.T, args ...string) Result {
 	t.Helper()
 	testkafka.NeedLaunch(t)
 	bin := testproc.Scheduler(t)
@@ -78,7 +78,7 @@ var (
 	}
 )
 
-func (p part) run(t *testing.T) Verdict {
+func (p part) run(t *testing.T) Result {
 	t.Helper()
 	// With this much overtime in all seven parts, make chaos still ends within its hour.
 	args := append(strings.Fields(p.args), "-overtime", "2m", "-delivery", p.delivery, "-changes", "20")
@@ -129,7 +129,7 @@ const tableHead = `
 |---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|
 `
 
-func row(name string, p part, v Verdict) string {
+func row(name string, p part, v Result) string {
 	f := v.Faults
 	var b strings.Builder
 	for _, cell := range []any{

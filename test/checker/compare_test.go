@@ -14,7 +14,7 @@ func faultless() rules {
 	return rules{window: time.Second, murmur: javaPartition, partitions: 3, dlq: "a-dlq"}
 }
 
-func judgeOne(r rules, w sourceRecord, copies ...arrived) Verdict {
+func judgeOne(r rules, w sourceRecord, copies ...arrived) Result {
 	return judge(map[int]sourceRecord{1: w}, map[int][]arrived{1: copies}, r)
 }
 
@@ -82,10 +82,10 @@ func TestCheckerComparesAllBytesInDeliveriesDeadLettersAndReplays(t *testing.T) 
 		"dropped header":  func(r *kgo.Record) { r.Headers = slices.Delete(r.Headers, 3, 4) },
 		"added header":    func(r *kgo.Record) { r.Headers = append(r.Headers, text("x", "")) },
 	}
-	verdicts := func(o outcomes) map[string]Verdict {
-		var replay Verdict
+	verdicts := func(o outcomes) map[string]Result {
+		var replay Result
 		replay.checkReplay(1, o.source, []arrived{o.letter}, []arrived{o.replay})
-		return map[string]Verdict{
+		return map[string]Result{
 			"delivery": judgeOne(faultless(), o.source, o.delivery), "dead letter": judgeOne(faultless(), o.source, o.letter), "replay": replay,
 		}
 	}

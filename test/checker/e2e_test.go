@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	os.Exit(testkafka.Main(m))
 }
 
-func checked(t *testing.T, b testkafka.Endpoint, bin string, args ...string) Verdict {
+func checked(t *testing.T, b testkafka.Endpoint, bin string, args ...string) Result {
 	t.Helper()
 	// Topic names include the seed, so each test on the shared broker needs a different seed.
 	own := strconv.FormatUint(testseed.Get(t)+uint64(crc32.ChecksumIEEE([]byte(t.Name()))), 10)
@@ -33,7 +33,7 @@ func checked(t *testing.T, b testkafka.Endpoint, bin string, args ...string) Ver
 
 // largeRun runs the checker on the shared broker. Its callers must not call t.Parallel, so that large runs never
 // overlap.
-func largeRun(t *testing.T, args ...string) Verdict {
+func largeRun(t *testing.T, args ...string) Result {
 	t.Helper()
 	return checked(t, testkafka.Need(t), testproc.Scheduler(t), args...)
 }
@@ -108,14 +108,14 @@ func TestCheckerCatchesDeliberateSchedulerBugs(t *testing.T) {
 	faults := map[string]struct {
 		seed   string
 		args   []string
-		caught func(v Verdict) int
+		caught func(v Result) int
 	}{
-		"early":                {"1", []string{"-delay", "5m"}, func(v Verdict) int { return v.Early }},
-		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-grace", "8s", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Verdict) int { return v.Lost }},
-		"ignore-completed-set": {"3", []string{"-term", "2", "-pin"}, func(v Verdict) int { return v.Forbidden }},
-		"drop-header":          {"4", nil, func(v Verdict) int { return v.Changed }},
+		"early":                {"1", []string{"-delay", "5m"}, func(v Result) int { return v.Early }},
+		"commit-before-ack":    {"2", []string{"-kill", "6", "-delay", "15s", "-grace", "8s", "-commit-interval", "100ms", "-config", `forward:\n  linger: 1s`}, func(v Result) int { return v.Lost }},
+		"ignore-completed-set": {"3", []string{"-term", "2", "-pin"}, func(v Result) int { return v.Forbidden }},
+		"drop-header":          {"4", nil, func(v Result) int { return v.Changed }},
 		// An open transaction hides the cancels until the records that they cancel have been sent.
-		"no-barrier": {"5", []string{"-named", "1", "-cancel", "0.9", "-delay", "10s", "-transaction", "2m"}, func(v Verdict) int { return v.Revived }},
+		"no-barrier": {"5", []string{"-named", "1", "-cancel", "0.9", "-delay", "10s", "-transaction", "2m"}, func(v Result) int { return v.Revived }},
 	}
 	for name, f := range faults {
 		t.Run(name, func(t *testing.T) {

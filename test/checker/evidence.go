@@ -48,7 +48,7 @@ func history(w sourceRecord, copies []arrived) string {
 }
 
 // keepEvidence saves a failed run's violations, faults and broker logs beside the schedulers' logs.
-func (r *run) keepEvidence(v Verdict) error {
+func (r *run) keepEvidence(v Result) error {
 	files := map[string]string{"violations.log": v.details, "faults.log": strings.Join(r.faults.lines, "\n")}
 	if r.server != nil {
 		files["brokers.log"] = r.server.Output(math.MaxInt32)

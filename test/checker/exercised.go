@@ -25,7 +25,7 @@ func (s *variety) add(rec *kgo.Record) {
 }
 
 // checkExercised fails a run that proves nothing about a feature that its flags ask for.
-func (v *Verdict) checkExercised(o options) {
+func (v *Result) checkExercised(o options) {
 	if o.retention > 0 && !o.trim && (v.Copies == 0 || v.Outlived == 0) {
 		v.fault(&v.Unused, "%d copies were written and %d records outlived their original: raise -delay above -retention", v.Copies, v.Outlived)
 	}

@@ -11,18 +11,18 @@ import (
 func TestRunFailsUnlessItExercisedWhatItsFlagsAskFor(t *testing.T) {
 	o := options{retryLateness: time.Second, pendingCancels: 1, varied: true, replay: true}
 	all := variety{true, true, true, [...]bool{true, true, true, true, true}}
-	for name, omit := range map[string]func(*Verdict){
-		"expiry":                func(v *Verdict) { v.Expired = 0 },
-		"a confirmed cancel":    func(v *Verdict) { v.CancelAnswers = answerCounts{NotConfirmed: 1} },
-		"a null value":          func(v *Verdict) { v.arrived.null = false },
-		"an empty value":        func(v *Verdict) { v.arrived.empty = false },
-		"a large value":         func(v *Verdict) { v.arrived.large = false },
-		"a codec in the source": func(v *Verdict) { v.written.codecs[3] = false },
-		"a compressed delivery": func(v *Verdict) { clear(v.arrived.codecs[1:]) },
-		"a null replay":         func(v *Verdict) { v.replayed.null = false },
-		"an empty replay":       func(v *Verdict) { v.replayed.empty = false },
+	for name, omit := range map[string]func(*Result){
+		"expiry":                func(v *Result) { v.Expired = 0 },
+		"a confirmed cancel":    func(v *Result) { v.CancelAnswers = answerCounts{NotConfirmed: 1} },
+		"a null value":          func(v *Result) { v.arrived.null = false },
+		"an empty value":        func(v *Result) { v.arrived.empty = false },
+		"a large value":         func(v *Result) { v.arrived.large = false },
+		"a codec in the source": func(v *Result) { v.written.codecs[3] = false },
+		"a compressed delivery": func(v *Result) { clear(v.arrived.codecs[1:]) },
+		"a null replay":         func(v *Result) { v.replayed.null = false },
+		"an empty replay":       func(v *Result) { v.replayed.empty = false },
 	} {
-		v := Verdict{Expired: 1, CancelAnswers: answerCounts{Cancelled: 1}, written: all, arrived: all, replayed: all}
+		v := Result{Expired: 1, CancelAnswers: answerCounts{Cancelled: 1}, written: all, arrived: all, replayed: all}
 		v.checkExercised(o)
 		require.True(t, v.Kept(), v)
 		omit(&v)

@@ -131,7 +131,7 @@ func (c *answerCounts) add(outcome string) {
 }
 
 // checkAnswers checks that what `pending cancel` reported for a record is true.
-func (v *Verdict) checkAnswers(n int, w sourceRecord, copies []arrived, r rules) {
+func (v *Result) checkAnswers(n int, w sourceRecord, copies []arrived, r rules) {
 	for i, a := range w.answers {
 		v.CancelAnswers.add(a.Outcome)
 		if why := a.whyFalse(w, w.answers[:i], copies, r); why != "" {

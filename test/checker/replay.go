@@ -11,7 +11,7 @@ import (
 )
 
 // replay replays all dead letters, and adds the result to v. A failure is a violation, so that the rest of the verdict is kept.
-func (r *run) replay(ctx context.Context, v *Verdict, want map[int]sourceRecord, got map[int][]arrived) {
+func (r *run) replay(ctx context.Context, v *Result, want map[int]sourceRecord, got map[int][]arrived) {
 	replayed, err := r.runReplay(ctx)
 	if err != nil {
 		v.fault(&v.Exits, "replay the dead letters: %v", err)
@@ -66,7 +66,7 @@ func (r *run) runReplay(ctx context.Context) (map[int][]arrived, error) {
 
 // checkReplay checks that a dead-lettered record was replayed with the producer's bytes, at most once for each of its dead letters.
 // A crash can leave several, which the replay may merge.
-func (v *Verdict) checkReplay(n int, w sourceRecord, copies, replayed []arrived) {
+func (v *Result) checkReplay(n int, w sourceRecord, copies, replayed []arrived) {
 	letters := map[string]bool{}
 	for _, c := range copies {
 		if c.deadLetter() {

@@ -24,7 +24,7 @@ func TestCheckerDetectsLostRepeatedOrMisplacedReplays(t *testing.T) {
 		"never dead-lettered":     {[]arrived{o.delivery}, []arrived{o.replay}, faults{forbidden: 1}},
 		"another partition":       {[]arrived{o.letter}, []arrived{moved}, faults{misplaced: 1}},
 	} {
-		var v Verdict
+		var v Result
 		v.checkReplay(1, o.source, tc.copies, tc.replayed)
 		require.Equal(t, tc.want, faults{v.Lost, v.Forbidden, v.Misplaced}, name)
 		require.Equal(t, tc.want == faults{}, v.Kept(), name)

@@ -91,18 +91,18 @@ func (r *run) targets() (t []string) {
 }
 
 // check creates the topics, runs the schedulers under faults, and returns the verdict.
-func check(ctx context.Context, o options) (Verdict, error) {
+func check(ctx context.Context, o options) (Result, error) {
 	r := &run{o: o, id: strconv.FormatUint(o.seed%1e9, 36) + strconv.FormatInt(time.Now().UnixMilli()%1e6, 36), rnd: rand.New(rand.NewPCG(o.seed, 1))}
 	if o.dir == "" {
 		dir, err := os.MkdirTemp("", "checker-")
 		if err != nil {
-			return Verdict{}, err
+			return Result{}, err
 		}
 		r.o.dir = dir
 	}
 	if o.cluster {
 		if err := r.launch(); err != nil {
-			return Verdict{}, err
+			return Result{}, err
 		}
 		defer func() { _ = r.server.Close() }() // The next launch removes any leftover files.
 	}
@@ -114,7 +114,7 @@ func check(ctx context.Context, o options) (Verdict, error) {
 }
 
 // supervise starts the scheduler processes and the topic readers, executes the run, and stops them all.
-func (r *run) supervise(ctx context.Context) (v Verdict, err error) {
+func (r *run) supervise(ctx context.Context) (v Result, err error) {
 	if r.client, err = r.connectProducer(); err != nil {
 		return v, err
 	}
@@ -174,7 +174,7 @@ func (r *run) allReady(ctx context.Context) error {
 }
 
 // checkUsage checks that peak memory stayed within the flag -rss, and that the metric named by the flag -used is above 0.
-func (r *run) checkUsage(v *Verdict) {
+func (r *run) checkUsage(v *Result) {
 	for _, p := range r.procs {
 		v.ResidentMiB = max(v.ResidentMiB, int(p.usage.resident>>20))
 		v.Used += p.usage.used
@@ -187,7 +187,7 @@ func (r *run) checkUsage(v *Verdict) {
 	}
 }
 
-func (r *run) execute(ctx context.Context) (Verdict, error) {
+func (r *run) execute(ctx context.Context) (Result, error) {
 	produced := make(chan error, 1)
 	var acked []int64
 	r.began = time.Now()
@@ -200,26 +200,26 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	r.awaitDelivery(ctx)
 	// Inject the faults, then wait until all processes are ready, so that duplicates from the last restart are seen.
 	if err := errors.Join(r.disturb(ctx), r.allReady(ctx)); err != nil {
-		return Verdict{}, err
+		return Result{}, err
 	}
 	if err := <-produced; err != nil {
-		return Verdict{}, fmt.Errorf("produce: %w", err)
+		return Result{}, fmt.Errorf("produce: %w", err)
 	}
 	if r.o.trim {
 		if err := r.cancelPin(ctx); err != nil {
-			return Verdict{}, err
+			return Result{}, err
 		}
 	}
 	if err := r.endFarRecords(ctx); err != nil {
-		return Verdict{}, err
+		return Result{}, err
 	}
 	want, err := r.readSources(ctx, acked)
 	if err != nil {
-		return Verdict{}, err
+		return Result{}, err
 	}
 	written := len(want)
 	if err := r.readAnswers(ctx, want); err != nil {
-		return Verdict{}, err
+		return Result{}, err
 	}
 	last := time.Now().UnixMilli()
 	for _, w := range want {
@@ -229,7 +229,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	unfinished := r.awaitCommits(ctx, deadline)
 	got, unread, err := r.readTargets(ctx, want, deadline)
 	if err != nil {
-		return Verdict{}, err
+		return Result{}, err
 	}
 	if why := r.awaitProgress(ctx, r.o.partitions*len(r.sources())); why != "" {
 		unfinished = append(unfinished, why)
@@ -239,7 +239,7 @@ func (r *run) execute(ctx context.Context) (Verdict, error) {
 	if len(rules.kills) > 0 {
 		rules.sends, err = r.readLastSends(ctx, got)
 		if err != nil {
-			return Verdict{}, err
+			return Result{}, err
 		}
 	}
 	v := judge(want, got, rules)

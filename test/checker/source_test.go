@@ -68,7 +68,7 @@ func TestCheckerDetectsLostDuplicateOrAlteredDeadLetters(t *testing.T) {
 		}
 		return c
 	}
-	verdict := func(w sourceRecord, copies ...arrived) Verdict {
+	verdict := func(w sourceRecord, copies ...arrived) Result {
 		return judge(map[int]sourceRecord{1: w}, map[int][]arrived{1: copies}, rules{murmur: javaPartition, partitions: 3})
 	}
 	valid, sent := good(1)

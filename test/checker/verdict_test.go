@@ -33,23 +33,23 @@ func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 	r := rules{kills: []time.Time{kill}, window: 2 * time.Second, murmur: javaPartition, partitions: 3}
 	cases := map[string]struct {
 		change func(w *sourceRecord, c *[]arrived)
-		faulty func(v Verdict) int
+		faulty func(v Result) int
 	}{
 		"a good run is accepted":   {func(*sourceRecord, *[]arrived) {}, nil},
-		"a missing record is lost": {func(_ *sourceRecord, c *[]arrived) { *c = nil }, func(v Verdict) int { return v.Lost }},
-		"one millisecond is early": {func(w *sourceRecord, c *[]arrived) { (*c)[0].at = w.due - 1 }, func(v Verdict) int { return v.Early }},
-		"a changed value":          {func(_ *sourceRecord, c *[]arrived) { (*c)[0].record.Value = []byte("w") }, func(v Verdict) int { return v.Changed }},
-		"empty instead of null":    {func(w *sourceRecord, _ *[]arrived) { w.record.Value = nil }, func(v Verdict) int { return v.Changed }},
-		"a dropped header":         {func(_ *sourceRecord, c *[]arrived) { (*c)[0].record.Headers = (*c)[0].record.Headers[1:] }, func(v Verdict) int { return v.Changed }},
-		"another target":           {func(_ *sourceRecord, c *[]arrived) { (*c)[0].topic = "b" }, func(v Verdict) int { return v.Changed }},
-		"another partition":        {func(_ *sourceRecord, c *[]arrived) { (*c)[0].partition = ((*c)[0].partition + 1) % 3 }, func(v Verdict) int { return v.Misplaced }},
+		"a missing record is lost": {func(_ *sourceRecord, c *[]arrived) { *c = nil }, func(v Result) int { return v.Lost }},
+		"one millisecond is early": {func(w *sourceRecord, c *[]arrived) { (*c)[0].at = w.due - 1 }, func(v Result) int { return v.Early }},
+		"a changed value":          {func(_ *sourceRecord, c *[]arrived) { (*c)[0].record.Value = []byte("w") }, func(v Result) int { return v.Changed }},
+		"empty instead of null":    {func(w *sourceRecord, _ *[]arrived) { w.record.Value = nil }, func(v Result) int { return v.Changed }},
+		"a dropped header":         {func(_ *sourceRecord, c *[]arrived) { (*c)[0].record.Headers = (*c)[0].record.Headers[1:] }, func(v Result) int { return v.Changed }},
+		"another target":           {func(_ *sourceRecord, c *[]arrived) { (*c)[0].topic = "b" }, func(v Result) int { return v.Changed }},
+		"another partition":        {func(_ *sourceRecord, c *[]arrived) { (*c)[0].partition = ((*c)[0].partition + 1) % 3 }, func(v Result) int { return v.Misplaced }},
 		"a copy long before a kill": {func(w *sourceRecord, c *[]arrived) {
 			(*c)[0].at -= 2
 			*c = append(*c, (*c)[0])
 			kill = time.UnixMilli(w.due + 2001)
-		}, func(v Verdict) int { return v.Forbidden }},
+		}, func(v Result) int { return v.Forbidden }},
 		"a copy just before a kill": {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, (*c)[0]) }, nil},
-		"a copy with another id":    {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, other((*c)[0])) }, func(v Verdict) int { return v.OtherID }},
+		"a copy with another id":    {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, other((*c)[0])) }, func(v Result) int { return v.OtherID }},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestCheckerLetsOnlyUnnamedRecordsPassNamedOnesThatWaited(t *testing.T) {
 			a.offset, a.at = int64(10-n), w.due+c.late
 			want[n], got[n] = w, []arrived{a}
 		}
-		var v Verdict
+		var v Result
 		v.order(want, got)
 		require.Equal(t, c.disordered, v.Disordered, c)
 	}
@@ -150,11 +150,11 @@ func TestCheckerIgnoresOrderOfKeylessRecords(t *testing.T) {
 
 func TestCheckerFailsIfMemoryIsTooHighOrRequiredMetricIsZero(t *testing.T) {
 	r := &run{o: options{resident: 100, used: "recalled"}, procs: []*process{{usage: usage{resident: 100 << 20, used: 0}}, {usage: usage{resident: 1 << 20, used: 2}}}}
-	var v Verdict
+	var v Result
 	r.checkUsage(&v)
 	require.True(t, v.Kept(), v)
 
-	v = Verdict{}
+	v = Result{}
 	r.procs[0].usage.resident = 101 << 20
 	r.procs[1].usage.used = 0
 	r.checkUsage(&v)

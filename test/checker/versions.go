@@ -138,7 +138,7 @@ func (a sourceRecord) lastDue() (last int64) {
 // checkChanges checks a record's deliveries against what the release and reschedule commands reported. The record must arrive
 // with the due time of the last confirmed change, or of a later unconfirmed one. An additional delivery with an older due time is
 // allowed only if a fault kept that delivery from being committed.
-func (v *Verdict) checkChanges(n int, w sourceRecord, copies []arrived, r rules) {
+func (v *Result) checkChanges(n int, w sourceRecord, copies []arrived, r rules) {
 	if len(w.versions) == 0 || has(w.record, reasonHeader) {
 		return
 	}

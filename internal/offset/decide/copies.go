@@ -53,7 +53,7 @@ func (parse Parse) due() int64 {
 
 // Verdict returns whether a copy was already accepted or rejected. For an undecided copy, it returns whether the original is still
 // pending. If Kafka has deleted the original, the due time from parse tells whether it may have been sent.
-func (c *Copies) Verdict(offsets *offset.Tracker, rec *delay.Record, cp Copy, original Original, parse Parse) offset.Verdict {
+func (c *Copies) Verdict(offsets *offset.Tracker, rec *delay.Record, cp Copy, original Original, parse Parse) offset.CopyVerdict {
 	at := rec.Offset
 	if at < offsets.Judged() {
 		return offsets.Verdict(at, cp.Of)
@@ -78,7 +78,7 @@ func (c *Copies) Verdict(offsets *offset.Tracker, rec *delay.Record, cp Copy, or
 }
 
 // Accepts reports whether the copy at an offset replaces its original, provided that the copy itself is not complete.
-func (c *Copies) Accepts(verdict offset.Verdict, hold *offset.Hold, at int64, cp Copy, name Name, original Original) bool {
+func (c *Copies) Accepts(verdict offset.CopyVerdict, hold *offset.Hold, at int64, cp Copy, name Name, original Original) bool {
 	switch verdict {
 	case offset.CopyAccepted:
 		return true
@@ -93,7 +93,7 @@ func (c *Copies) Accepts(verdict offset.Verdict, hold *offset.Hold, at int64, cp
 
 // RejectsComplete reports whether an acceptable copy is rejected if it is complete or dropped. It must not end a pending original.
 // If the verdicts are lost it may be complete because it was rejected, and must not keep a later copy from taking the original's place.
-func RejectsComplete(offsets *offset.Tracker, verdict offset.Verdict, at int64, cp Copy) bool {
+func RejectsComplete(offsets *offset.Tracker, verdict offset.CopyVerdict, at int64, cp Copy) bool {
 	inDoubt := verdict == offset.OriginalUnknown && offsets.VerdictLost(at, cp.Of)
 	return verdict == offset.OriginalPending || inDoubt
 }
@@ -110,7 +110,7 @@ func (c *Copies) superseded(cp Copy, name Name, original Original) bool {
 }
 
 // Accepted notes an accepted copy. It reports whether the copy, if it is pending, ends another record that has its delay-name.
-func (c *Copies) Accepted(verdict offset.Verdict, cp Copy, name Name, original Original) (takesName bool) {
+func (c *Copies) Accepted(verdict offset.CopyVerdict, cp Copy, name Name, original Original) (takesName bool) {
 	if name.Name == nil {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// longWait is a lateness that no scheduler restart can explain. Verdict.Waited counts the deliveries that are later than this.
+// longWait is a lateness that no scheduler restart can explain. Result.Waited counts the deliveries that are later than this.
 const longWait = 15 * time.Second
 
 // sourceRecord is a record as it was read back from the source topic.
@@ -50,8 +50,8 @@ type rules struct {
 	dlq        string // the dead-letter topic
 }
 
-// Verdict is the result of a run: counts of deliveries and of each kind of violation.
-type Verdict struct {
+// Result has a run's counts of deliveries and of each kind of violation.
+type Result struct {
 	Records    int   `json:"records"`
 	Delivered  int   `json:"delivered"`
 	Lost       int   `json:"lost"`
@@ -115,12 +115,12 @@ type Verdict struct {
 }
 
 // Kept reports whether all guarantees held.
-func (v Verdict) Kept() bool {
+func (v Result) Kept() bool {
 	return v.Lost+v.Early+v.Changed+v.Misplaced+v.Disordered+v.Forbidden+v.OtherID+v.Exits+v.Fat+v.Unused+
 		v.Revived+v.Leaked+v.DeadLetters+v.Unfinished+v.Undone+v.FalseAnswers+v.Stale == 0
 }
 
-func (v Verdict) String() string {
+func (v Result) String() string {
 	var cancels string
 	if v.Named > 0 {
 		cancels = fmt.Sprintf("named=%d delivered=%d cancelled=%d close_calls=%d revived=%d cancelled_late=%d too_late=%d leaked=%d unfinished=%d ",
@@ -151,7 +151,7 @@ func (v Verdict) String() string {
 		v.Seed, v.Records, v.Lost, v.Early, v.Changed, v.Misplaced, v.Disordered, v.Allowed, v.Forbidden, v.OtherID, v.DeadLetters, v.Exits, v.P50MS, v.P99MS, v.MaxMS, v.ResidentMiB, v.Used, cancels+v.Example)
 }
 
-func (v *Verdict) fault(n *int, format string, args ...any) {
+func (v *Result) fault(n *int, format string, args ...any) {
 	*n++
 	if v.Example == "" {
 		v.Example = fmt.Sprintf(format, args...)
@@ -163,8 +163,8 @@ func (v *Verdict) fault(n *int, format string, args ...any) {
 
 // judge compares the source records with their deliveries. Both are keyed by record number; deliveries are sorted by
 // append time.
-func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
-	v := Verdict{Records: len(want)}
+func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Result {
+	v := Result{Records: len(want)}
 	var late []int64
 	for n, w := range want {
 		copies, before := got[n], len(v.details)
@@ -187,7 +187,7 @@ func judge(want map[int]sourceRecord, got map[int][]arrived, r rules) Verdict {
 	return v
 }
 
-func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
+func (v *Result) record(n int, w sourceRecord, copies []arrived, r rules) {
 	if has(w.record, nameHeader) {
 		v.Named++
 	}
@@ -227,7 +227,7 @@ func (v *Verdict) record(n int, w sourceRecord, copies []arrived, r rules) {
 	}
 }
 
-func (v *Verdict) carried(w sourceRecord) {
+func (v *Result) carried(w sourceRecord) {
 	v.Copies += len(w.copies)
 	previous := w.record.Timestamp.UnixMilli()
 	for _, c := range w.copies {
@@ -235,7 +235,7 @@ func (v *Verdict) carried(w sourceRecord) {
 	}
 }
 
-func (v *Verdict) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
+func (v *Result) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
 	v.arrived.add(c.record)
 	if c.at < w.due {
 		v.EarliestMS = max(v.EarliestMS, w.due-c.at)
@@ -265,7 +265,7 @@ func (v *Verdict) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
 
 // checkDuplicate checks that a repeated delivery of record n is allowed. Both deliveries must have the same delay-id, and an
 // injected fault must have come soon enough after the first to prevent its commit. A graceful stop does not count as a fault.
-func (v *Verdict) checkDuplicate(n int, from topicPartition, first, c arrived, r rules) {
+func (v *Result) checkDuplicate(n int, from topicPartition, first, c arrived, r rules) {
 	// A record can expire before it is repeated. Its dead letter has no delay-id.
 	if first.deadLetter() == c.deadLetter() && value(first.record, "delay-id") != value(c.record, "delay-id") {
 		v.fault(&v.OtherID, "record %d came again with another delay-id", n)
@@ -304,7 +304,7 @@ const setAsideAfter = time.Second
 // duplicates. It skips dead letters, records without a key (each attempt may pick another partition), and records that the
 // scheduler copied within the source (the copy's offset decides their order). An unnamed record may pass a named one that has waited
 // for the search for its cancels.
-func (v *Verdict) order(want map[int]sourceRecord, got map[int][]arrived) {
+func (v *Result) order(want map[int]sourceRecord, got map[int][]arrived) {
 	type line struct {
 		from  topicPartition
 		due   int64
