@@ -14,7 +14,8 @@
 //	tracker.go    the Tracker: reading, due and completed records
 //	journal.go    what goes to the progress topic, and what into a commit
 //	commit.go     a commit's pointer to the progress topic, and its fallback
-//	restore.go    a rebuild, and the conversion of a predicted commit
+//	restore.go    a rebuild
+//	conversion.go the conversion of a predicted commit
 //	set.go        the Set, and how two of them compare
 //	hold.go       records that wait for an operator's decision
 //	copies.go     cancel requests, and the verdicts on copies of pending records
