@@ -1,6 +1,10 @@
 package scheduler
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -190,5 +194,137 @@ func (c *canceller) inFlight(offsets []int64) []offset.Outcome {
 func (c *canceller) expireReceipts(offsets *offset.Tracker, boot time.Duration) {
 	if boot-c.receiptAt >= receiptsKeptFor {
 		offsets.DropReceipts()
+	}
+}
+
+// A client reschedules a record by appending a copy with another due time. copies.go decides whether the copy replaces the record.
+
+// answerRequest reports whether rec is a client's request to learn if its reschedules succeeded. If so, it puts the answer in
+// the next commit. Pass judged=false if an earlier reschedule is still undecided: rec is then answered only when it is read again.
+func (c *canceller) answerRequest(store *pendingstore.Store, rec *delay.Record, judged bool) bool {
+	if !delay.IsVerdictRequest(rec) {
+		return false
+	}
+	if judged && store.Offsets().AnswerRequest(rec.Offset) {
+		c.commitSoon()
+	}
+	return true
+}
+
+// collisionReportedFor is how long the process reports itself degraded after a record has cancelled one with the same delay-name
+// but another key.
+const collisionReportedFor = 15 * time.Minute
+
+// collisions reports each cancel or replacement that removes a pending record with the same delay-name but another key. That can
+// happen when sources[].names is "partition". It gives the offset and never the name, which dead_letters.mask may hide.
+type collisions struct {
+	*scope
+
+	counter prometheus.Counter
+	from    int64 // an earlier owner has reported the collisions below this offset
+
+	count  int
+	latest int64 // offset of the latest cancel or replacement that collided
+	at     time.Duration
+}
+
+// add counts a collision: the record at offset at has cancelled a record with the same name but another key.
+func (c *collisions) add(at int64) {
+	if at < c.from {
+		return
+	}
+	c.counter.Inc()
+	c.latest = at
+	c.at = c.clock.Boot()
+	c.count++
+	if c.count == 1 {
+		c.log.Warn("a record has replaced or cancelled one with the same delay-name and another key: "+collisionFix, zap.Int64("offset", at))
+	}
+}
+
+const collisionFix = "set sources[].names to key, or give a record, its replacements and its cancel the same key"
+
+func (c *collisions) describe(st *PartitionStatus, boot time.Duration) {
+	switch {
+	case c.count == 0 || boot-c.at >= collisionReportedFor:
+	case c.source.NamesPerKey:
+		st.collision = fmt.Sprintf("records from before the change of sources[].names to key have replaced or cancelled %d with the same delay-name "+
+			"and another key, the latest at offset %d: send those again", c.count, c.latest)
+	default:
+		st.collision = fmt.Sprintf("records have replaced or cancelled %d with the same delay-name and another key, the latest at offset %d: %s",
+			c.count, c.latest, collisionFix)
+	}
+}
+
+var errNoAppender = errors.New("the scheduler has no Appender")
+
+// KeyedName is a record's key and its delay-name.
+type KeyedName struct{ Key, Name []byte }
+
+// Holders finds pending records by key and delay-name in an assigned partition. For each name it returns the record's offset, or
+// -1. Only a short hash of each key is kept, so the caller must read the record to confirm the match. The result is nil if the
+// partition is not assigned or ctx ends first. The caller must not change names afterwards.
+func (s *Scheduler) Holders(ctx context.Context, topic string, partitionNumber int32, names []KeyedName) []int64 {
+	p := s.loop(topicPartition{topic, partitionNumber})
+	if p == nil {
+		return nil
+	}
+	return p.findOffsets(ctx, func(p *partition) []int64 {
+		offsets := make([]int64, len(names))
+		for i, n := range names {
+			offsets[i] = p.store.Holder(n.Key, n.Name)
+		}
+		return offsets
+	})
+}
+
+// CancelHolders cancels pending named records of an assigned partition by position. holders has their names by offset. A record that
+// no longer has its name is left out. The others are not sent before the loop has read the control record, but one that is copied
+// meanwhile stays pending at its new offset. change is the control record's delay-change header. The caller
+// must not change holders afterwards.
+func (s *Scheduler) CancelHolders(ctx context.Context, topic string, partitionNumber int32, holders map[int64]KeyedName, change []byte) error {
+	if s.parts.Appender == nil {
+		return errNoAppender
+	}
+	p := s.loop(topicPartition{topic, partitionNumber})
+	if p == nil {
+		return nil
+	}
+	defer p.do(func(p *partition) { p.barrier.repairWritten() })
+	offsets := p.findOffsets(ctx, func(p *partition) []int64 {
+		held := slices.DeleteFunc(slices.Sorted(maps.Keys(holders)), func(at int64) bool {
+			return p.store.Holder(holders[at].Key, holders[at].Name) != at
+		})
+		p.barrier.beginRepair(p.store, held)
+		return held
+	})
+	if len(offsets) == 0 {
+		return context.Cause(ctx)
+	}
+	var controls []delay.Outgoing
+	for some := range slices.Chunk(offsets, delay.MaxControlOffsets) {
+		control := delay.Control{Topic: topic, TopicID: p.claim.TopicID.String(), Partition: partitionNumber, Offsets: some}
+		controls = append(controls, control.Record().WithChanges(change))
+	}
+	if _, err := s.parts.Appender.Append(ctx, topic, partitionNumber, controls); err != nil {
+		return fmt.Errorf("cancel %d records by position: %w", len(offsets), err)
+	}
+	return nil
+}
+
+// findOffsets runs find on the loop's goroutine. It returns nil if the loop or ctx ends first.
+func (p *partition) findOffsets(ctx context.Context, find func(*partition) []int64) []int64 {
+	answer := make(chan []int64, 1)
+	lookUp := func(p *partition) { answer <- find(p) }
+	for commands := p.commands; ; commands = nil {
+		select {
+		case commands <- lookUp:
+		case offsets := <-answer:
+			return offsets
+		case <-p.quit:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
 	}
 }

@@ -1,9 +1,18 @@
 package scheduler
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"strconv"
+	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/kafkaio"
 )
 
 const namespace = "delay_scheduler"
@@ -177,4 +186,193 @@ func sum(byTarget map[string]int) (total float64) {
 		total += float64(n)
 	}
 	return total
+}
+
+// seriesKeptFor is how long a topic's metric series outlast its last partition here, so that a scrape gets their final values.
+const seriesKeptFor = time.Minute
+
+// topicSeries deletes the counters of topics that were deleted or are no longer assigned.
+type topicSeries struct {
+	vectors []*prometheus.CounterVec // those with the label topic
+
+	mu     sync.Mutex               // guards usedAt, and orders each deletion before or after a new partition's use
+	usedAt map[string]time.Duration // boot time
+}
+
+// use keeps a topic's series. A new partition calls it before it looks up its counters.
+func (t *topicSeries) use(topic string, boot time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.usedAt == nil {
+		t.usedAt = map[string]time.Duration{}
+	}
+	t.usedAt[topic] = boot
+}
+
+// expire deletes the series that no partition has used for seriesKeptFor. The partitions are sorted by topic.
+func (t *topicSeries) expire(partitions []*partition, boot time.Duration) {
+	var used string
+	for _, p := range partitions {
+		if p.claim.Topic == used {
+			continue
+		}
+		if st := p.status.latest.Load(); st == nil || !st.Deleted() {
+			used = p.claim.Topic
+			t.use(used, boot)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for topic, at := range t.usedAt {
+		if boot-at < seriesKeptFor {
+			continue
+		}
+		delete(t.usedAt, topic)
+		for _, v := range t.vectors {
+			v.DeletePartialMatch(prometheus.Labels{"topic": topic})
+		}
+	}
+}
+
+// invalidLogEvery is the least time between two log lines about invalid records with one topic and reason.
+const invalidLogEvery = time.Minute
+
+// recentIntake tracks, for all partitions, whether each source topic's latest records are malformed. The zero value is ready to use.
+type recentIntake struct {
+	mu     sync.Mutex // guards the map and its values
+	topics map[string]*topicIntake
+}
+
+// topicIntake has boot times.
+type topicIntake struct {
+	wellFormedAt time.Duration
+	malformedAt  time.Duration
+	malformed    figures.Intake // without its topic and ages
+	loggedAt     map[delay.Reason]time.Duration
+}
+
+func (r *recentIntake) of(topic string, boot time.Duration) *topicIntake {
+	if r.topics == nil {
+		r.topics = map[string]*topicIntake{}
+	}
+	if r.topics[topic] == nil {
+		longAgo := boot - figures.IntakeFor
+		r.topics[topic] = &topicIntake{wellFormedAt: longAgo, malformedAt: longAgo, loggedAt: map[delay.Reason]time.Duration{}}
+	}
+	return r.topics[topic]
+}
+
+func (r *recentIntake) addWellFormed(topic string, boot time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.of(topic, boot)
+	t.wellFormedAt = boot
+	t.malformed = figures.Intake{}
+}
+
+func (r *recentIntake) addMalformed(c *kafkaio.Claim, offset int64, boot time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.of(c.Topic, boot)
+	t.malformedAt = boot
+	t.malformed = figures.Intake{Malformed: t.malformed.Malformed + 1, Partition: c.Partition, Offset: offset}
+}
+
+// mayLog returns true once in invalidLogEvery.
+func (r *recentIntake) mayLog(topic string, reason delay.Reason, boot time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.of(topic, boot)
+	if at, ok := t.loggedAt[reason]; ok && boot-at < invalidLogEvery {
+		return false
+	}
+	t.loggedAt[reason] = boot
+	return true
+}
+
+// RecentIntake describes each source topic with recent records. Those with the most malformed ones come first.
+func (s *Scheduler) RecentIntake() (recent []figures.Intake) {
+	r := &s.metrics.recentIntake
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	boot := s.parts.Clock.Boot()
+	age := func(at time.Duration) time.Duration { return min(max(boot-at, 0), figures.IntakeFor) }
+	for topic, t := range r.topics {
+		if age(max(t.wellFormedAt, t.malformedAt)) == figures.IntakeFor {
+			delete(r.topics, topic)
+			continue
+		}
+		one := t.malformed
+		one.Topic = topic
+		one.WellFormedAge = age(t.wellFormedAt)
+		if one.Malformed > 0 {
+			one.MalformedAge = age(t.malformedAt)
+		}
+		recent = append(recent, one)
+	}
+	slices.SortFunc(recent, func(a, b figures.Intake) int {
+		return cmp.Or(cmp.Compare(b.Malformed, a.Malformed), cmp.Compare(a.Topic, b.Topic))
+	})
+	return recent
+}
+
+// recentRetries counts, for all partitions, the records that began to be retried and those that had no retry left. It counts by
+// business topic, because the two may be in different sources. The zero value is ready to use.
+type recentRetries struct {
+	mu      sync.Mutex                                   // guards the maps
+	minutes map[time.Duration]map[string]figures.Retries // by the minute's boot time, and by business topic
+}
+
+// countRetry adds a record of a retry source to counts.
+func countRetry(counts *figures.Retries, req *delay.Request, ref *delay.Refusal) {
+	switch {
+	case ref == nil && req.Attempt <= 1 && !req.Snoozed:
+		counts.Began++
+	case ref != nil && ref.Reason == delay.ReasonMaxRetryExceeded:
+		counts.Exhausted++
+	}
+}
+
+// take adds a partition's counts, and sets them to zero.
+func (r *recentRetries) take(counts *figures.Retries, boot time.Duration) {
+	if counts.Began+counts.Exhausted == 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.minutes == nil {
+		r.minutes = map[time.Duration]map[string]figures.Retries{}
+	}
+	minute := boot.Truncate(time.Minute)
+	if r.minutes[minute] == nil {
+		r.expire(boot)
+		r.minutes[minute] = map[string]figures.Retries{}
+	}
+	counts.AddTo(r.minutes[minute])
+	*counts = figures.Retries{Business: counts.Business}
+}
+
+func (r *recentRetries) expire(boot time.Duration) {
+	for minute := range r.minutes {
+		if boot-minute >= figures.RetriesFor {
+			delete(r.minutes, minute)
+		}
+	}
+}
+
+// RecentRetries returns the counts of each business topic with recent retries. Those with the most exhausted retries come first.
+func (s *Scheduler) RecentRetries() []figures.Retries {
+	r := &s.metrics.recentRetries
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(s.parts.Clock.Boot())
+	sums := map[string]figures.Retries{}
+	for _, minute := range r.minutes {
+		for _, counts := range minute {
+			counts.AddTo(sums)
+		}
+	}
+	return slices.SortedFunc(maps.Values(sums), func(a, b figures.Retries) int {
+		return cmp.Or(cmp.Compare(b.Exhausted, a.Exhausted), cmp.Compare(a.Business, b.Business))
+	})
 }

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"sync"
@@ -15,6 +16,98 @@ import (
 	"delay-scheduler/scheduler/internal/diskcache"
 	"delay-scheduler/scheduler/internal/pendingstore"
 )
+
+// priorityAfter is how long a lane with priority waits for the main pass before it gets a pass of its own.
+const priorityAfter = 20 * time.Millisecond
+
+// refetchers are a partition's two readers of evicted payloads.
+//
+// The main pass asks for all of them. It waits for memory, so that one read of the log serves a whole backlog, and can therefore
+// be as slow as the slowest target. The priority pass asks again for those of lanes with little due, and never waits.
+// Neither asks for a record that the other is about to get. Otherwise the store takes whichever payload comes first,
+// and keeps the order.
+type refetchers struct {
+	main, priority *refetcher
+
+	priorityAt time.Duration // when the next priority pass begins; never: none is needed
+}
+
+func newRefetchers(sc *scope, s *Scheduler) refetchers {
+	main := refetcher{scope: sc, from: s.parts.Recaller, limits: s.passes, cache: s.openCache(sc), lookups: &s.wg}
+	priority := main
+	priority.limits = s.priorityPasses
+	priority.isPriority = true
+	return refetchers{main: &main, priority: &priority, priorityAt: never}
+}
+
+// apply is refetcher.apply for both passes.
+func (r *refetchers) apply(store *pendingstore.Store) *mismatch {
+	first := r.priority.apply(store)
+	return cmp.Or(r.main.apply(store), first)
+}
+
+// plan begins the passes that are due, if any may.
+func (r *refetchers) plan(store *pendingstore.Store, mayBegin bool, boot time.Duration) {
+	r.main.age(boot)
+	r.priority.age(boot)
+	if !mayBegin {
+		r.priorityAt = never
+		return
+	}
+	r.main.plan(store, r.priority.wanted, boot)
+	r.planPriority(store, boot)
+}
+
+func (r *refetchers) planPriority(store *pendingstore.Store, boot time.Duration) {
+	if r.priority.reading() || !store.AwaitsPriority() {
+		r.priorityAt = never
+		return
+	}
+	r.priorityAt = min(r.priorityAt, boot+priorityAfter)
+	if boot < r.priorityAt {
+		return
+	}
+	r.priorityAt = boot + priorityAfter
+	if !r.priority.limits.mayStart(store) {
+		return
+	}
+	wanted := without(store.AwaitedPriority(), r.main.fetchesNext(store))
+	if len(wanted) > 0 {
+		r.priority.begin(store, wanted, boot)
+	}
+}
+
+// without removes from wanted the records of another pass, which are in offset order.
+func without(wanted, other []bucket.Wanted) []bucket.Wanted {
+	return slices.DeleteFunc(wanted, func(w bucket.Wanted) bool {
+		_, found := slices.BinarySearchFunc(other, w, byOffset)
+		return found
+	})
+}
+
+func (r *refetchers) wakeAt(store *pendingstore.Store, boot time.Duration) time.Duration {
+	return min(r.main.wakeAt(store, boot), r.priority.countsUntil(), r.priorityAt)
+}
+
+func (r *refetchers) reading() bool { return r.main.reading() || r.priority.reading() }
+
+func (r *refetchers) runnable() bool { return r.main.runnable() || r.priority.runnable() }
+
+// reset ends both passes and forgets their records.
+func (r *refetchers) reset(store *pendingstore.Store) {
+	r.main.reset(store)
+	r.priority.reset(store)
+	r.priorityAt = never
+}
+
+func (r *refetchers) describe(st *PartitionStatus) {
+	st.payloadErr = cmp.Or(r.main.err, r.priority.err)
+	st.hasCache = r.main.cache != nil
+	st.ReadBack = r.main.restored + r.priority.restored
+	if st.ReadBack > 0 {
+		st.Amplification = float64(r.main.read+r.priority.read) / float64(st.ReadBack)
+	}
+}
 
 const (
 	// minLead and maxLead bound how long before its due time a payload is prefetched.
@@ -384,4 +477,149 @@ func (r *refetcher) endPass(store *pendingstore.Store) {
 	}
 	r.pass = pass{}
 	r.notBefore = boot + passInterval
+}
+
+// lead returns how long before a missing payload is due its prefetch starts. That leaves time for two passes.
+//
+// While another partition reads, it waits for up to half of that time. Overlapping passes slow each other, so the next ones
+// would start earlier, find less free memory, and overlap more.
+func (r *refetcher) lead() time.Duration {
+	lead := minLead + 2*r.passTime
+	if r.limits.unfinished.Load() > 0 {
+		lead = max(lead/2, minLead)
+	}
+	return min(lead, maxLead)
+}
+
+// rangesDue returns the ranges to fetch for records in offset order. Their deadline is the first due time, so that the Recaller
+// can trade bytes for speed.
+func rangesDue(wanted []bucket.Wanted, exact map[int64]bool, recordBytes int64, wall time.Time) []kafkaio.Range {
+	left := maxLead // No pass should take longer, because the records that fall due meanwhile wait for its end.
+	for _, w := range wanted {
+		left = min(left, time.UnixMilli(w.Due).Sub(wall))
+	}
+	deadline := time.Now().Add(max(left, 0))
+	out := ranges(offsetsOf(wanted), exact, recordBytes)
+	for i := range out {
+		out[i].Deadline = deadline
+	}
+	return out
+}
+
+const (
+	// maxFillWait is the longest that a pass waits for records that the cache is reading from Kafka, unless they are overdue.
+	maxFillWait = 2 * time.Second
+	// cheapInterval replaces passInterval for due records while the cache has everything, they are sent in log order, or
+	// memory paces their passes (Store.HasEnoughToSend).
+	cheapInterval = 10 * time.Millisecond
+)
+
+// lookupStream is the Stream of a cache lookup. Its batches have only Records, in no order: the absence of one means nothing.
+type lookupStream struct {
+	batches chan kafkaio.Batch
+	cancel  context.CancelFunc
+}
+
+func (s lookupStream) Batches() <-chan kafkaio.Batch { return s.batches }
+
+func (s lookupStream) Close() { s.cancel() }
+
+// beginLookup begins the pass in the payload cache, and reports whether that may have any of its records.
+func (r *refetcher) beginLookup() bool {
+	find := r.cache.Find
+	if r.isPriority {
+		find = r.cache.FindStored
+	}
+	lookup := find(r.wanted)
+	if lookup == nil {
+		return false
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	stream := lookupStream{batches: make(chan kafkaio.Batch), cancel: cancel}
+	timeout := fillWait(r.wanted, r.clock.Now())
+	r.stream = stream
+	r.hits = make([]bool, len(r.wanted))
+	r.lookups.Go(func() {
+		defer close(stream.batches)
+		lookup.Read(ctx, timeout, func(records []delay.Record, release func()) {
+			select {
+			case stream.batches <- kafkaio.Batch{Records: records, Release: release, Passed: len(records)}:
+			case <-ctx.Done():
+			}
+		})
+	})
+	return true
+}
+
+// fillWait returns how long a pass may wait for the cache: half the time that any record has left, or by which it is overdue.
+func fillWait(wanted []bucket.Wanted, now time.Time) time.Duration {
+	timeout := never
+	for _, w := range wanted {
+		left := time.UnixMilli(w.Due).Sub(now)
+		timeout = min(timeout, min(left, 2*maxFillWait).Abs()/2)
+	}
+	return timeout
+}
+
+func (r *refetcher) inLookup() bool { return r.hits != nil }
+
+// applyHits gives pending records their payloads from the next part of the cache's batch.
+func (r *refetcher) applyHits(store *pendingstore.Store) {
+	for range min(len(r.unread), r.scale.Of(readChunk)) {
+		rec := &r.unread[0]
+		rec.Topic = r.claim.Topic
+		rec.Partition = r.claim.Partition
+		i, _ := slices.BinarySearchFunc(r.wanted, rec.Offset, func(w bucket.Wanted, at int64) int { return cmp.Compare(w.Offset, at) })
+		result := r.offer(store, r.wanted[i])
+		if r.blocked {
+			return
+		}
+		r.hits[i] = result != pendingstore.Mismatch // Only Kafka can tell whether the log has changed.
+		r.unread = r.unread[1:]
+	}
+	if len(r.unread) == 0 {
+		r.endBatch()
+		r.releaseKept()
+	}
+}
+
+// streamEnded ends the pass, or continues it in Kafka with the records that the cache has missed.
+func (r *refetcher) streamEnded(store *pendingstore.Store) {
+	if r.inLookup() {
+		r.endLookup()
+		if len(r.wanted) > 0 {
+			r.fetch(store)
+			return
+		}
+		r.cheapAt = r.clock.Boot()
+	}
+	foundAll := len(r.wanted)+len(r.unconfirmed) == 0
+	if foundAll && (store.RefetchesInLogOrder() || store.SendsOverdueInOrder()) {
+		r.cheapAt = r.clock.Boot()
+	}
+	r.endPass(store)
+}
+
+// nextPassAt returns the earliest boot time for the next pass.
+func (r *refetcher) nextPassAt(store *pendingstore.Store) time.Duration {
+	if r.cheapAt != 0 && store.Refetching() > 0 {
+		return r.cheapAt + cheapInterval
+	}
+	return r.notBefore
+}
+
+// endLookup ends the pass's lookup, if it has one. Only its misses stay wanted.
+func (r *refetcher) endLookup() {
+	if !r.inLookup() {
+		return
+	}
+	r.stream.Close()
+	var misses []bucket.Wanted // a new slice, because the lookup's goroutine may still read the old one
+	for i, w := range r.wanted {
+		if !r.hits[i] {
+			misses = append(misses, w)
+		}
+	}
+	r.wanted = misses
+	r.hits = nil
 }
