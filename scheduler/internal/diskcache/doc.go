@@ -5,7 +5,7 @@
 //
 // A Partition divides the offsets of its pending records into sections of a few MiB, and forgets those that were written in due
 // order. When a section loses payloads from memory, a background goroutine fills it: it reads the section from Kafka, sorts it
-// by due time and offset, and writes it as one run. A run consists of encrypted blocks (segment.go), each of which takes one
+// by due time and offset, and writes it as one run. A run consists of encrypted blocks (file.go), each of which takes one
 // or a few pages of a file that all partitions share. The file has no name, and the key never leaves the process.
 //
 // # Space

@@ -17,17 +17,17 @@
 // # Order
 //
 // A lane sends its ready records first, then the refetching ones, then the evicted ones. Among
-// records with the same due time, offsets ascend along these states. In a strict lane, due times do too (strict.go).
+// records with the same due time, offsets ascend along these states. In a strict lane, due times do too (order.go).
 //
 // The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
 // see the type pauses. A lane sorts what has left the index by due time. Without Config.DueOrder, it may sort an overdue backlog
-// beyond memory by offset (order_decision.go).
+// beyond memory by offset (order.go).
 //
 // # Memory
 //
 // When a payload does not fit, the evictor drops payloads that are needed later, and the budget asks the other partitions to do
 // the same. Store.Prefetch selects the payloads to read again before they are needed. A lane with little due has priority over a
-// backlog (priority.go). The store is full, and reading stops, if the indexes have three quarters of the budget, or if an index
+// backlog (refetch.go). The store is full, and reading stops, if the indexes have three quarters of the budget, or if an index
 // beyond its partition's share needs more memory and no payload can make way.
 //
 // Half of the budget is divided into the partitions' shares. The loan limit is an eighth of the budget, and at most 8 MiB.

@@ -1,6 +1,7 @@
 package pendingstore
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -259,4 +260,314 @@ func (t *laneTable) removeIfEmpty(l *Lane) {
 	delete(t.byName, l.laneName)
 	t.byID[l.id] = nil
 	t.free = append(t.free, l.id)
+}
+
+// readyQueue holds due records with payloads, in sending order: first the slice front, then rest[head:]. Records that arrive out of
+// order are inserted only into front, so that an insertion does not copy a long backlog.
+type readyQueue struct {
+	front, rest []bucket.Entry
+	head        int
+	scale       Scale
+}
+
+// An emptied readyQueue keeps its array for reuse, up to a capacity of maxBusyEntries while the lane still has due records, and of
+// maxSpareEntries otherwise. Both limits are lower if the partition's memory share is small.
+const maxSpareEntries, maxBusyEntries = 4096, 4 * largeBacklog
+
+const entryBytes = 48 // the size of a bucket.Entry
+
+func (q *readyQueue) len() int { return len(q.front) + len(q.rest) - q.head }
+
+func (q *readyQueue) push(e bucket.Entry) { q.rest = append(q.rest, e) }
+
+func (q *readyQueue) insert(entries []bucket.Entry, order sendOrder) {
+	last := slices.MaxFunc(entries, order.compare)
+	n := len(q.rest)
+	for n > q.head && order.compare(q.rest[n-1], last) > 0 {
+		n--
+	}
+	q.front = slices.Concat(q.front, entries, q.rest[q.head:n])
+	clear(q.rest[q.head:n])
+	q.head = n
+	if n == len(q.rest) {
+		q.rest = q.rest[:0]
+		q.head = 0
+	}
+	slices.SortFunc(q.front, order.compare)
+}
+
+// merge adds entries in due order to a queue in that order. Unlike insert, it visits only the records that are due after them.
+func (q *readyQueue) merge(entries []bucket.Entry) {
+	n := 0
+	if len(q.front) > 0 {
+		n = countBefore(entries, q.front[len(q.front)-1].Key())
+	}
+	q.front = mergeInto(q.front, 0, entries[:n])
+	q.rest = mergeInto(q.rest, q.head, entries[n:])
+}
+
+// countBefore returns how many records of a queue in due order precede k.
+func (q *readyQueue) countBefore(k bucket.Key) int {
+	return countBefore(q.front, k) + countBefore(q.rest[q.head:], k)
+}
+
+func (q *readyQueue) peek(n int) []bucket.Entry {
+	if len(q.front) > 0 {
+		return q.front[:min(n, len(q.front))]
+	}
+	return q.rest[q.head:min(q.head+n, len(q.rest))]
+}
+
+// drop removes the first n records. It may move the others, so the result of peek stays valid only if n is 0.
+func (q *readyQueue) drop(n int) {
+	if n == 0 {
+		return
+	}
+	if len(q.front) > 0 {
+		q.front = dropFirst(q.front, n)
+		return
+	}
+	clear(q.rest[q.head : q.head+n])
+	q.head += n
+	switch left := len(q.rest) - q.head; {
+	case left > 0 && (q.head <= q.scale.Of(maxSpareEntries) || q.head <= left):
+	case cap(q.rest) > q.scale.Of(maxBusyEntries):
+		q.rest = append([]bucket.Entry(nil), q.rest[q.head:]...)
+		q.head = 0
+	default:
+		copy(q.rest, q.rest[q.head:])
+		clear(q.rest[q.head:])
+		q.rest = q.rest[:left]
+		q.head = 0
+	}
+}
+
+// trim moves the records to a smaller array if the current one is mostly unused and its capacity is above spare.
+func (q *readyQueue) trim(spare int) {
+	if left := q.rest[q.head:]; cap(q.rest) > max(spare, 4*len(left)) {
+		q.rest = append([]bucket.Entry(nil), left...)
+		q.head = 0
+	}
+}
+
+func (q *readyQueue) deleteFunc(del func(bucket.Entry) bool) {
+	q.front = slices.DeleteFunc(q.front, del)
+	q.rest = q.rest[:q.head+len(slices.DeleteFunc(q.rest[q.head:], del))]
+	if q.head == len(q.rest) {
+		q.rest = nil
+		q.head = 0
+	}
+}
+
+// truncate keeps the longest prefix of the queue that has at most the given records and bytes. It calls stays for each
+// record that it keeps, and removed for each other one.
+func (q *readyQueue) truncate(records int, bytes int64, stays func(offset int64), removed func(*bucket.Entry)) {
+	cut := func(entries []bucket.Entry) (kept int) {
+		for i := range entries {
+			records--
+			bytes -= bucket.Cost(len(entries[i].Message))
+			if records >= 0 && bytes >= 0 {
+				kept++
+				stays(entries[i].Offset)
+			} else {
+				removed(&entries[i])
+			}
+		}
+		clear(entries[kept:])
+		return kept
+	}
+	q.front = q.front[:cut(q.front)]
+	q.rest = q.rest[:q.head+cut(q.rest[q.head:])]
+}
+
+// dropFirst removes the first n elements, and zeroes them so that their payloads can be garbage-collected.
+func dropFirst[T any](s []T, n int) []T {
+	clear(s[:n])
+	if n == len(s) {
+		return nil
+	}
+	return s[n:]
+}
+
+// keyQueue holds the keys (due time and offset) of a lane's due records whose payloads were evicted. It returns the keys in
+// the lane's sendOrder, whatever order they were added in.
+//
+// Keys are stored as delta-coded ascending runs. Usually there is one run; runs of similar
+// length are merged, which keeps their number logarithmic.
+type keyQueue struct {
+	order  sendOrder
+	oldest oldestDue // of the keys in log order
+	runs   []*keyRun
+	n      int
+	popped bucket.Key // the key that pop returned last
+}
+
+type keyRun struct {
+	first, last bucket.Key
+	rest        bucket.Queue // the keys after first
+	n           int
+}
+
+func (r *keyRun) push(k bucket.Key) {
+	if r.n == 0 {
+		r.first = k
+	} else {
+		r.rest.Push(k)
+	}
+	r.last = k
+	r.n++
+}
+
+func (r *keyRun) pop() bucket.Key {
+	k := r.first
+	r.n--
+	if r.n > 0 {
+		var next [1]bucket.Key
+		r.first = r.rest.Pop(1, next[:0])[0]
+	}
+	return k
+}
+
+// mergeRuns merges two sorted runs of keys into a new one, and leaves both empty.
+func (s *keyQueue) mergeRuns(a, b *keyRun) *keyRun {
+	merged := new(keyRun)
+	for a.n+b.n > 0 {
+		if a.n == 0 || b.n > 0 && s.order.less(b.first, a.first) {
+			a, b = b, a
+		}
+		merged.push(a.pop())
+	}
+	return merged
+}
+
+func (s *keyQueue) Len() int { return s.n }
+
+func (s *keyQueue) Bytes() (n int64) {
+	for _, r := range s.runs {
+		n += r.rest.Bytes()
+	}
+	return n + s.oldest.bytes()
+}
+
+// reorder sorts the keys by another order.
+func (s *keyQueue) reorder(order sendOrder) {
+	old := *s
+	*s = keyQueue{order: order, popped: old.popped}
+	for k := range old.all {
+		s.push(k)
+	}
+}
+
+// oldestDue returns the earliest due time of any key. The queue must not be empty.
+func (s *keyQueue) oldestDue() int64 { return min(s.oldest.due(), s.first().Due) }
+
+func (s *keyQueue) removed(k bucket.Key) {
+	s.n--
+	if s.order.inLogOrder(k.Due) {
+		s.oldest.remove(s.order.logOrderBefore - k.Due)
+	}
+}
+
+func (s *keyQueue) added(k bucket.Key) {
+	s.n++
+	if s.order.inLogOrder(k.Due) {
+		s.oldest.add(k.Due, s.order.logOrderBefore-k.Due)
+	}
+}
+
+func (s *keyQueue) push(k bucket.Key) {
+	s.added(k)
+	for _, r := range s.runs {
+		if s.order.less(r.last, k) {
+			r.push(k)
+			return
+		}
+	}
+	s.compact()
+	s.runs = append(s.runs, &keyRun{first: k, last: k, n: 1})
+}
+
+// all yields the keys in no particular order.
+func (s *keyQueue) all(yield func(bucket.Key) bool) {
+	for _, r := range s.runs {
+		if !yield(r.first) {
+			return
+		}
+		for k := range r.rest.All {
+			if !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+func (s *keyQueue) deleteFunc(del func(bucket.Key) bool) {
+	runs := s.runs
+	s.runs = nil
+	s.n = 0
+	s.oldest = nil // Counting anew also forgets the due times of keys that were popped.
+	for _, r := range runs {
+		kept := new(keyRun)
+		for r.n > 0 {
+			k := r.pop()
+			if !del(k) {
+				s.added(k)
+				kept.push(k)
+			}
+		}
+		if kept.n > 0 {
+			s.runs = append(s.runs, kept)
+		}
+	}
+}
+
+// compact merges sorted runs of keys whose lengths are within a factor of two, to keep the number of runs small.
+func (s *keyQueue) compact() {
+	slices.SortFunc(s.runs, func(a, b *keyRun) int { return cmp.Compare(b.n, a.n) })
+	for i := len(s.runs) - 1; i > 0; i-- {
+		a := s.runs[i-1]
+		b := s.runs[i]
+		if a.n < 2*b.n {
+			s.runs = slices.Replace(s.runs, i-1, i+1, s.mergeRuns(a, b))
+		}
+	}
+}
+
+// minRun returns the index of the run with the smallest key. The queue must not be empty.
+func (s *keyQueue) minRun() (at int) {
+	for i, r := range s.runs {
+		if s.order.less(r.first, s.runs[at].first) {
+			at = i
+		}
+	}
+	return at
+}
+
+// first returns the smallest key. The queue must not be empty.
+func (s *keyQueue) first() bucket.Key { return s.runs[s.minRun()].first }
+
+func (s *keyQueue) hasBefore(k bucket.Key) bool { return s.n > 0 && s.order.less(s.first(), k) }
+
+// peek returns the n smallest keys, and leaves them in the queue.
+func (s *keyQueue) peek(n int) []bucket.Key {
+	popped := s.popped
+	keys := s.pop(n, make([]bucket.Key, 0, min(n, s.n)))
+	for _, k := range keys {
+		s.push(k)
+	}
+	s.popped = popped
+	return keys
+}
+
+func (s *keyQueue) pop(n int, dst []bucket.Key) []bucket.Key {
+	for range min(n, s.n) {
+		at := s.minRun()
+		s.popped = s.runs[at].pop()
+		dst = append(dst, s.popped)
+		s.removed(s.popped)
+		if s.runs[at].n == 0 {
+			s.runs = slices.Delete(s.runs, at, at+1)
+		}
+	}
+	return dst
 }

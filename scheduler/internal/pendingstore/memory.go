@@ -1,6 +1,7 @@
 package pendingstore
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -319,4 +320,443 @@ func (m *memory) indexBlocked(by int64) bool {
 func (m *memory) indexFits() bool {
 	return float64(m.allIndexes.Load()) <= indexShare*float64(m.budget.Limit()) ||
 		m.index <= m.account.Share()/guaranteedIndexDivisor
+}
+
+const (
+	// When payloads must be dropped, at least 1/evictDivisor of the used memory is freed, so that the search for them is rare.
+	evictDivisor = 16
+	resumeBytes  = 256 << 10 // free memory needed before a full store accepts records again
+)
+
+type evictor struct {
+	mem   *memory
+	index *bucket.Index
+	due   *backlog
+
+	lastRequest   uint64 // serial number of the last request to free memory that was handled
+	payloadsUntil int64  // payloads due after this time are not kept (KeepPayloadsUntil)
+	readOnly      bool   // nothing may be sent now, so due payloads may be evicted too (SetSending)
+	trimmed       bool   // payloads beyond payloadsUntil have been dropped
+}
+
+// allocate charges the memory budget for a payload, and reports whether it fit. If memory is short, it drops payloads that are due
+// later. If that is not enough, it asks the other partitions to drop theirs.
+func (v *evictor) allocate(bytes, due int64) bool {
+	if v.mem.usePrepaid(bytes) || v.mem.tryCharge(bytes) {
+		return true
+	}
+	v.evict(bytes, due)
+	if v.mem.tryCharge(bytes) {
+		return true
+	}
+	v.mem.budget.Ask(due)
+	return false
+}
+
+// evict tries to free the given number of bytes by dropping payloads. It starts with paused, rate-limited or failing lanes. Next
+// come indexed records due later than the time after. Last come due records that are queued behind an evicted record.
+func (v *evictor) evict(bytes, after int64) {
+	if v.mem.pinned {
+		return
+	}
+	goal := max(bytes, v.mem.account.Used()/evictDivisor)
+	if v.due.evictSlowLanes(goal) >= bytes {
+		return
+	}
+	freed := v.evictIndexed(goal, after)
+	if freed < bytes {
+		freed += v.due.evictTails()
+	}
+	for _, l := range v.due.active {
+		neededLater := l.order.rank(l.evicted.prefetched.last).Due >= after
+		if freed < bytes && neededLater && v.due.mayEvictDue() {
+			freed += v.due.dropPrefetched(l)
+		}
+	}
+}
+
+// evictIndexed drops the payloads of indexed records due after the given time, latest first, until goal bytes are freed.
+func (v *evictor) evictIndexed(goal, after int64) int64 {
+	if v.mem.pinned {
+		return 0
+	}
+	freed, records := v.index.Evict(goal, after)
+	v.mem.refund(freed)
+	v.due.evictions.Add(float64(records))
+	return freed
+}
+
+// chargeRefetched charges the budget for a refetched payload, and reports whether it fit. Set awaited if the record is due.
+func (v *evictor) chargeRefetched(l *Lane, w bucket.Wanted, bytes int64, awaited bool) bool {
+	if awaited && v.mem.usePaced(bytes) || v.mem.useReserved(bytes) || v.mem.tryCharge(bytes) {
+		return true
+	}
+	if awaited && v.mem.useEvicted(bytes) {
+		return true
+	}
+	if l.slow(v.due.boot) { // A paused, rate-limited or failing lane may not take memory from healthy lanes.
+		v.due.evictSlowLanes(bytes)
+		if v.mem.tryCharge(bytes) {
+			return true
+		}
+	} else if v.allocate(bytes, w.Due) {
+		return true
+	}
+	first := v.due.refetching.isFirst(w)
+	mayBorrow := first || v.due.refetching.missing[w.Offset].strict
+	if mayBorrow && v.due.lend(l, w.Offset, bytes) {
+		return true
+	}
+	if charged := awaited && v.mem.overdraw(bytes, w.Offset, first, v.due.boot); charged || !first {
+		return charged
+	}
+	// Only one payload at a time may exceed the memory budget. If that oversized payload's record is queued behind the record
+	// being refetched, each waits for the other. So drop the oversized payload, and let the refetched one exceed the budget.
+	e, ok := v.due.refetching.dropPayload(&v.due.lanes, v.mem.oversized)
+	if ok {
+		v.mem.release(&e)
+		v.mem.chargeEntries(1)
+	}
+	return ok && v.mem.overdraw(bytes, w.Offset, first, v.due.boot)
+}
+
+func (v *evictor) yield() {
+	due, serial := v.mem.budget.Asked()
+	if serial == v.lastRequest {
+		return
+	}
+	v.lastRequest = serial
+	if goal := v.mem.account.Used() / evictDivisor; v.due.evictSlowLanes(goal) < goal && (v.index.PayloadHorizon().Due > due || v.index.Overlaps()) {
+		v.evict(goal, due)
+	}
+}
+
+// indexAfter returns the due time after which records may lose their payloads to make space for the index.
+func (v *evictor) indexAfter(now int64) int64 {
+	if v.readOnly {
+		return -1
+	}
+	return now
+}
+
+func (v *evictor) skipsPayload(due int64) bool {
+	if due <= v.payloadsUntil {
+		return false
+	}
+	if !v.trimmed {
+		v.trimmed = true
+		freed, _ := v.index.Evict(math.MaxInt64, v.payloadsUntil)
+		v.mem.refund(freed)
+	}
+	return true
+}
+
+// YieldMemory drops payloads from memory if another partition needs the space for a record that is due earlier.
+func (s *Store) YieldMemory() { s.evictor.yield() }
+
+// ChargeIndex charges the memory budget for all data structures other than payloads, at their current size. Call it once per loop
+// iteration.
+func (s *Store) ChargeIndex() {
+	s.due.trim()
+	var size int64
+	if s.offsets.Pending() > 0 || s.entries > 0 {
+		size = s.index.Bytes() + s.hours.bytes() + s.names.bytes() + s.offsets.Bytes() + s.due.bytes() + s.awaitingDLQ.bytes()
+	}
+	s.mem.resizeIndex(size, s.due.refetching.bytes(), func(bytes int64) { s.evictor.evict(bytes, s.evictor.indexAfter(s.now)) })
+	// Due payloads make way last, because they would be sent next. But stopping the reader would make all targets wait for theirs.
+	if s.mem.indexOverdrawn(0) && s.mem.indexFits() {
+		s.mem.repayIndex(s.evictDue())
+	}
+	s.mem.checkFull()
+}
+
+// evictDue drops due payloads for the index, beginning with those that would be sent last.
+func (s *Store) evictDue() (freed int64) {
+	if !s.mayEvictDue() {
+		return 0
+	}
+	if s.HasDue() {
+		return s.evictor.evictIndexed(s.mem.indexDebt, -1)
+	}
+	return s.due.evictBacklogs()
+}
+
+// mayEvictDue reports whether a working target's due payloads may be dropped. One that Kafka has deleted would be lost.
+func (s *Store) mayEvictDue() bool { return !s.mem.pinned && s.offsets.Low() >= s.logStart }
+
+// SetSending tells the store whether due records may be sent. While they may not, even due records can lose their payloads to make
+// space for the index.
+func (s *Store) SetSending(sending bool) { s.evictor.readOnly = !sending }
+
+// Full reports whether the store is out of memory. No record may then be added until Resume succeeds.
+func (s *Store) Full() bool { return s.mem.full }
+
+// Resume lets a full store accept records again, if enough memory is free or can be freed. It reports whether it did.
+func (s *Store) Resume() bool {
+	if s.mem.account.Used() > 0 {
+		bytes := min(resumeBytes, s.cfg.Budget.Limit()/8)
+		if !s.mem.indexFits() {
+			return false
+		}
+		if s.evictor.allocate(bytes, s.now) {
+			s.mem.refund(bytes)
+		}
+		if s.mem.indexBlocked(0) {
+			return false
+		}
+	}
+	s.mem.full = false
+	return true
+}
+
+// KeepPayloadsUntil makes Add skip payloads that are due after a time, in epoch ms.
+func (s *Store) KeepPayloadsUntil(due int64) { s.evictor.payloadsUntil = due }
+
+const (
+	// Each kind of loan may exceed the budget by an eighth, and by at most maxLoanBytes, in all partitions together.
+	loanDivisor  = 8
+	maxLoanBytes = 8 << 20
+	// Beyond that, one oversized payload is granted every oversizedInterval, so that unanswered sends stop no other partition.
+	oversizedInterval = 250 * time.Millisecond
+)
+
+// Loans counts what the stores of a budget have charged to it although it was full. The zero value is ready for use.
+type Loans struct {
+	priority, oversized atomic.Int64 // bytes
+	nextOversized       atomic.Int64 // boot time
+}
+
+// Bytes returns the size of all loans.
+func (l *Loans) Bytes() int64 { return l.priority.Load() + l.oversized.Load() }
+
+// takeTurn reports whether the caller may have an oversized payload beyond the limit.
+func (l *Loans) takeTurn(boot time.Duration) bool {
+	next := l.nextOversized.Load()
+	return int64(boot) >= next && l.nextOversized.CompareAndSwap(next, int64(boot+oversizedInterval))
+}
+
+// loans tracks one store's loans of one kind. They stop counting when the budget has room for them, which a backlog makes as it
+// is sent.
+type loans struct {
+	budget   *bucket.Budget
+	limit    int64
+	all      *atomic.Int64   // the bytes lent in all stores
+	byOffset map[int64]int64 // nil if empty
+}
+
+func newLoans(budget *bucket.Budget, all *atomic.Int64) loans {
+	return loans{budget: budget, limit: min(budget.Limit()/loanDivisor, maxLoanBytes), all: all}
+}
+
+func (l *loans) free() int64 {
+	excess := max(l.budget.Used()-l.budget.Limit(), 0)
+	return l.limit - min(l.all.Load(), excess)
+}
+
+// available returns how much a lane with priority may borrow. It must leave as much as it has due, up to half of the limit. So any number of
+// slow lanes leave enough for one that has less due.
+func (l *loans) available(dueBytes int64) int64 { return l.free() - min(dueBytes, l.limit/2) }
+
+func (l *loans) any() bool { return len(l.byOffset) > 0 }
+
+// amongOthers reports whether both this store and another one have a loan.
+func (l *loans) amongOthers() bool {
+	var own int64
+	for _, bytes := range l.byOffset {
+		own += bytes
+	}
+	return own > 0 && own < l.all.Load()
+}
+
+func (l *loans) add(offset, bytes int64) {
+	if l.byOffset == nil {
+		l.byOffset = map[int64]int64{}
+	}
+	l.byOffset[offset] += bytes
+	l.all.Add(bytes)
+}
+
+// repay ends a record's loan, if it has one.
+func (l *loans) repay(offset int64) {
+	bytes, ok := l.byOffset[offset]
+	if !ok {
+		return
+	}
+	l.all.Add(-bytes)
+	delete(l.byOffset, offset)
+	if len(l.byOffset) == 0 {
+		l.byOffset = nil
+	}
+}
+
+func (l *loans) close() {
+	for offset := range l.byOffset {
+		l.repay(offset)
+	}
+}
+
+// headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
+const headroomDivisor = 3
+
+// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, while several lanes have
+// a backlog, or while one passes through the payload cache.
+//
+// Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
+// allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
+// Headroom comes only from free memory, because evicting for it would free no page.
+func (s *Store) KeepHeadroom(lagging bool) {
+	m := s.mem
+	needed := lagging && s.sendsBacklog() || s.hasSeveralBacklogs() || s.cachesBacklog(lagging)
+	switch {
+	case needed && m.headroom == 0:
+		if bytes := m.account.Share() / headroomDivisor; m.tryCharge(bytes) {
+			m.headroom = bytes
+		}
+	case !needed && m.headroom > 0:
+		m.refund(m.headroom)
+		m.headroom = 0
+	}
+}
+
+// cachesBacklog reports whether overdue records are being read for due order, or are then taken from the payload cache. It holds
+// before the memory is full. With the cache, smaller passes cost no more reads.
+func (s *Store) cachesBacklog(lagging bool) bool {
+	if s.cfg.Cache == nil || !s.cfg.DueOrder {
+		return false
+	}
+	waitsForReader := lagging && s.evictor.readOnly && s.HasDue()
+	return waitsForReader || s.SendsOverdueInOrder()
+}
+
+// sendsBacklog reports whether many due records wait for targets that are not paused, limited or failing.
+func (s *Store) sendsBacklog() bool {
+	waiting := 0
+	for _, l := range s.due.active {
+		if !l.slow(s.due.boot) {
+			waiting += l.Waiting()
+		}
+	}
+	if s.mem.headroom > 0 { // Payloads would at once take headroom that is given up in a short dip.
+		return waiting > 0
+	}
+	return waiting >= s.cfg.Scale.Of(largeBacklog) || int64(waiting)*s.mem.average > s.mem.account.Share()
+}
+
+// hasSeveralBacklogs reports whether several lanes have a backlog, and those would take more than the headroom. A backlog counts
+// if it is from an outage, or waits for a slow target and has lost payloads.
+func (s *Store) hasSeveralBacklogs() bool {
+	lanes := len(s.overdue)
+	var bytes int64
+	for _, l := range s.overdue {
+		bytes += l.overdueBytes()
+	}
+	for _, l := range s.due.active {
+		waitsEvicted := l.evicted.keys.Len() > 0 && l.slow(s.due.boot)
+		if waitsEvicted && !l.overdue.listed {
+			lanes++
+			bytes += l.dueBytes()
+		}
+	}
+	return lanes > 1 && bytes > s.mem.account.Share()/headroomDivisor
+}
+
+const (
+	// MaxSlowdown is how many times as long reading may take because it waits for the sender. It bounds how much later a record at
+	// the end of the log is found. The reader does not wait at all for targets that are slower than that.
+	MaxSlowdown = 4
+	// A target that has acknowledged nothing for keepUpSilence does not keep up.
+	keepUpSilence = 500 * time.Millisecond
+	// ratePeriod is how long a lane's current rate is measured.
+	ratePeriod = 400 * time.Millisecond
+	// The sender has enough to do with half of the partition's memory share. For all partitions, that is a quarter of the budget.
+	sendableDivisor = 2
+)
+
+// deliveryRate measures a lane's acknowledged records per second, one ratePeriod at a time. Times are on the boot clock.
+type deliveryRate struct {
+	last        float64 // in the last period; 0 during the first
+	records     int     // in the current period
+	began       time.Duration
+	deliveredAt time.Duration
+}
+
+// resume begins a new measurement if the lane has been idle, because that time says nothing about its target.
+func (r *deliveryRate) resume(boot time.Duration) {
+	if r.deliveredAt == 0 || boot-r.deliveredAt >= keepUpSilence {
+		*r = deliveryRate{began: boot}
+	}
+}
+
+func (r *deliveryRate) count(boot time.Duration) {
+	if elapsed := boot - r.began; elapsed >= ratePeriod {
+		*r = deliveryRate{last: float64(r.records) / elapsed.Seconds(), began: boot}
+	}
+	r.records++
+	r.deliveredAt = boot
+}
+
+func (r *deliveryRate) perSecond(boot time.Duration) float64 {
+	switch {
+	case r.records == 0, boot-r.deliveredAt >= keepUpSilence:
+		return 0
+	case r.last > 0:
+		return r.last
+	}
+	return float64(r.records) / (boot - r.began).Seconds()
+}
+
+// sendRate returns how fast a lane's target accepts records, or 0 if the reader must not wait for it.
+func (b *backlog) sendRate(l *Lane) float64 {
+	if l.slow(b.boot) {
+		return 0
+	}
+	return l.delivery.perSecond(b.boot)
+}
+
+// SenderKeepsUp reports whether due records wait for targets that keep up with the reader, and the boot time at which to ask
+// again. readRate is how many records the reader takes in a second if it does not wait.
+func (s *Store) SenderKeepsUp(readRate float64) (until time.Duration, ok bool) {
+	until = s.due.boot + keepUpSilence
+	all := 0.0
+	for _, l := range s.due.active {
+		if rate := s.due.sendRate(l); rate > 0 {
+			all += rate
+			until = min(until, l.delivery.deliveredAt+keepUpSilence)
+		}
+	}
+	return until, all > 0 && all*MaxSlowdown >= readRate
+}
+
+// SenderIsBusy reports whether so many due records wait for such targets that reading more would only fill the memory.
+func (s *Store) SenderIsBusy() bool {
+	sendable := 0
+	for _, l := range s.due.active {
+		if s.due.sendRate(l) > 0 {
+			sendable += l.Waiting()
+		}
+	}
+	enough := s.mem.account.Share() / sendableDivisor
+	if int64(sendable)*s.mem.average > enough {
+		return true
+	}
+	inIndex := sendable >= s.cfg.Scale.Of(largeBacklog) // Pop has left the other due records there.
+	return inIndex && s.mem.account.Used()-s.mem.headroom-s.mem.batch > enough
+}
+
+// ReserveBatch charges the budget for a fetched batch of n records that waits outside the store, and reports whether it fit.
+func (s *Store) ReserveBatch(n int) bool {
+	bytes := int64(n) * s.mem.average
+	if !s.evictor.allocate(bytes, s.now) {
+		return false
+	}
+	s.mem.batch += bytes
+	return true
+}
+
+// ReleaseBatch undoes ReserveBatch.
+func (s *Store) ReleaseBatch() {
+	if s.mem.batch > 0 {
+		s.mem.refund(s.mem.batch)
+		s.mem.batch = 0
+	}
 }
