@@ -1,6 +1,8 @@
 package decide
 
 import (
+	"hash/maphash"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 )
@@ -149,3 +151,119 @@ func (c *Copies) CaughtUp() {
 
 // Rewind prepares for reading the log again.
 func (c *Copies) Rewind() { *c = Copies{Earlier: c.Earlier, LostBelow: c.LostBelow} }
+
+// recentNameCount is how many of the latest cancelled or replaced delay-names are remembered, at least. Few suffice, because a
+// carried copy that races with a cancel is near that cancel in the log.
+const recentNameCount = 1 << 10
+
+var (
+	nameSeed = maphash.MakeSeed()
+	keySeed  = maphash.MakeSeed()
+)
+
+// Name is the value of a delay-name or delay-cancel header, with the record's key. A record cancels or replaces an earlier one with
+// the same name if their keys are equal, or if neither name has PerKey set.
+type Name struct {
+	Name, Key []byte // Name is nil if the record has none
+	PerKey    bool
+}
+
+// Hashes returns two hashes of a delay-name. The first covers the name and the record's key. The second covers the name alone,
+// unless names are per key. A record cancels or replaces an earlier one if they have either hash in common.
+func (name Name) Hashes() [2]uint64 {
+	alone := maphash.Bytes(nameSeed, name.Name)
+	withKey := alone ^ maphash.Bytes(keySeed, name.Key)
+	if name.PerKey {
+		return [2]uint64{withKey, withKey}
+	}
+	return [2]uint64{withKey, alone}
+}
+
+// recentNames remembers the most recently cancelled or replaced delay-names. A copy of a record can reach the log after that
+// record's cancel, and must be rejected. If Kafka has deleted the original, only the name shows this. The zero value is empty.
+type recentNames struct {
+	newer, older map[uint64]int64 // offset of the latest cancel or replacement, by each hash of its name
+}
+
+func (r *recentNames) add(name Name, at int64) {
+	if r.newer == nil || len(r.newer) >= 2*recentNameCount {
+		r.older = r.newer
+		r.newer = map[uint64]int64{}
+	}
+	for _, hash := range name.Hashes() {
+		r.newer[hash] = at
+	}
+}
+
+// usedAfter reports whether a record after offset at has replaced or cancelled the record with this name.
+func (r *recentNames) usedAfter(name Name, at int64) bool {
+	h := name.Hashes()
+	return max(r.newer[h[0]], r.older[h[0]], r.newer[h[1]], r.older[h[1]]) > at
+}
+
+// maxDoubtedNames bounds the memory of doubtedNames to about 10 MB.
+const maxDoubtedNames = 1 << 18
+
+// doubtedNames remembers the delay-names of the copies that were accepted although their originals are unknown. Two such copies can
+// have one name, if the older record was replaced while it was copied. Their order in the log does not say which record is newer,
+// but their first offsets do. The zero value is empty.
+type doubtedNames struct {
+	firsts map[uint64]int64 // by the hash of a name, the offset at which its newest record was first written
+}
+
+func scopeHash(name Name) uint64 { return name.Hashes()[1] }
+
+func (d *doubtedNames) full() bool { return len(d.firsts) >= maxDoubtedNames }
+
+func (d *doubtedNames) add(name Name, first int64) {
+	if d.firsts == nil {
+		d.firsts = map[uint64]int64{}
+	}
+	if _, known := d.first(name); known || !d.full() {
+		d.firsts[scopeHash(name)] = first
+	}
+}
+
+func (d *doubtedNames) first(name Name) (first int64, known bool) {
+	if len(d.firsts) == 0 {
+		return 0, false
+	}
+	first, known = d.firsts[scopeHash(name)]
+	return first, known
+}
+
+// remove forgets a name that a producer's record has replaced or cancelled.
+func (d *doubtedNames) remove(name Name) {
+	if len(d.firsts) > 0 && name.Name != nil {
+		delete(d.firsts, scopeHash(name))
+	}
+}
+
+// A copy that is accepted in doubt can end another such copy that has its delay-name. A predicted commit does not list the ended
+// one, so the later copy must end it again in every rebuild, even once it is complete itself.
+
+// maxCopyHolders bounds the memory of a rebuild's copyHolders to about 10 MB.
+const maxCopyHolders = 1 << 18
+
+// copyHolders has the pending copy that holds each delay-name, by the name's hash.
+type copyHolders map[uint64]copyHolder
+
+type copyHolder struct{ at, first int64 }
+
+// Holds notes that the copy at an offset, which an earlier owner accepted, is pending under a predicted commit.
+func (c *Copies) Holds(cp Copy, name Name, at int64) {
+	if c.caughtUp || len(c.holders) >= maxCopyHolders {
+		return
+	}
+	if c.holders == nil {
+		c.holders = copyHolders{}
+	}
+	c.holders[scopeHash(name)] = copyHolder{at, cp.First}
+}
+
+// Outdates returns the offset of the copy that a completed copy ends: one of the same record, or of an older one with its name.
+// It never ends a newer record, because a rejected copy counts as accepted once commits have forgotten its verdict.
+func (c *Copies) Outdates(cp Copy, name Name) (at int64, found bool) {
+	holder, found := c.holders[scopeHash(name)]
+	return holder.at, found && holder.first <= cp.First
+}

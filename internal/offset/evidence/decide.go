@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -219,4 +220,166 @@ func othersErrText(s *situation) string {
 
 func ageText(s *situation) string {
 	return fmt.Sprintf("the first record is %v old, while commits expire after %v", s.age().Round(time.Second), s.KeptFor)
+}
+
+// DefaultKeptFor is Kafka's default offsets.retention.minutes, which is assumed if the brokers do not tell theirs.
+const DefaultKeptFor = 7 * 24 * time.Hour
+
+// Continues tells the operator of a restored commit that leads to no hold.
+const Continues = "the commit has expired: the scheduler continues from its copy in the progress topic"
+
+const (
+	whyExpired     = "the commit has expired, and "
+	onlyIncomplete = "; the records that its checkpoint lists as sent are not held, so --overdue send repeats at most what was sent later, " +
+		"while --since would drop records that were waiting for a pause"
+)
+
+// ExpiredCommit returns the completed set of a handover or the checkpoint if it may replace the commit, and otherwise nil. The caller
+// loads the set's progress records, and calls RestoreCommit unless they are gone.
+func (f *Facts) ExpiredCommit() *offset.Set {
+	s := newSituation(*f)
+	if set := s.handedOver(); set != nil {
+		return set
+	}
+	switch {
+	case s.commit != NoCommit, s.last == nil:
+		return nil
+	case s.CheckpointAge <= cmp.Or(s.KeptFor, DefaultKeptFor): // Somebody has deleted the commit.
+		return nil
+	case s.TopicID == offset.TopicID{}, s.TopicID != s.last.TopicID: // A recreated topic loses its commits too.
+		return nil
+	case otherGroupHasRead(s), s.OthersErr != "":
+		return nil
+	}
+	set, err := offset.Decode(s.last.Commit, s.TopicID, s.last.Offset)
+	if err != nil || !allowsExactHold(s.last.Commit) {
+		return nil
+	}
+	return set.Outdated(s.last.Drained)
+}
+
+// allowsExactHold reports whether a new hold would cover just the overdue records that a commit lacks. It overrides a prediction,
+// and cannot be combined with a hold on the whole log.
+func allowsExactHold(metadata string) bool {
+	info, _ := offset.Inspect(metadata) // The caller has decoded it.
+	predicted := info.Progress == nil && len(info.Segments) > 0 || info.Progress != nil && info.Progress.Converting
+	holdsLog := info.Hold != nil && info.Hold.Due == offset.Everything
+	return !predicted && !holdsLog
+}
+
+// RestoreCommit puts the commit that ExpiredCommit has chosen in place of the group's. Reading then starts at its offset.
+func (f *Facts) RestoreCommit() {
+	if newSituation(*f).handedOver() != nil {
+		f.Checkpoint = f.Handover
+	}
+	f.Committed = f.Checkpoint.Offset
+	f.Metadata = f.Checkpoint.Commit
+	f.restored = true
+}
+
+// Commit returns the kind of the partition's commit.
+func (f *Facts) Commit() Commit {
+	if f.restored {
+		return Restored
+	}
+	return Classify(f.TopicID, f.Committed, f.Metadata)
+}
+
+func restoredAfterCrash(s *situation) bool { return s.commit == Restored && !s.last.Drained }
+
+// restoredUnderExactlyOnce applies even after a clean stop, because a later run may have ended before its first checkpoint.
+// A handover has the last commit itself.
+func restoredUnderExactlyOnce(s *situation) bool {
+	return s.commit == Restored && s.ExactlyOnce && s.last != s.Handover
+}
+
+// strictFrom returns the offset from which ambiguous delays are refused, if the partition's own commit does not say. A record that
+// an earlier run may have accepted must not be refused: it would count as overdue, and an operator may drop those.
+func (s *situation) strictFrom(action Action) int64 {
+	if s.commit == Own || s.commit == Restored {
+		return s.LogEnd
+	}
+	if s.last == nil && len(s.Others) == 0 {
+		isFirstStart := s.commit.Missing() && action == Send
+		if isFirstStart {
+			return 0
+		}
+		return s.LogEnd
+	}
+	var from int64
+	if s.last != nil {
+		from = s.strictFromOf(s.last.Offset, cmp.Or(s.last.Commit, s.last.Metadata))
+	}
+	for _, o := range s.Others {
+		from = max(from, s.strictFromOf(o.Offset, o.Metadata))
+	}
+	return from
+}
+
+func (s *situation) strictFromOf(committed int64, metadata string) int64 {
+	set, err := offset.Decode(metadata, s.TopicID, committed)
+	if err != nil {
+		return s.LogEnd
+	}
+	return min(set.Readings(false, s.LogEnd).StrictFrom(), s.LogEnd)
+}
+
+// Gap describes the offsets below a partition's first read that no commit calls complete. A gap between a commit and the
+// log's start is not included: the reader finds that one.
+type Gap struct {
+	// Lost counts the offsets that Kafka deleted above the last known commit.
+	Lost int64
+	// Unaccounted, if not empty, tells the operator of offsets that may have had pending records.
+	Unaccounted string
+}
+
+// FindGap compares where reading starts with the last known commit of any scheduler group. It needs no record.
+func FindGap(f Facts) Gap {
+	s := newSituation(f)
+	switch {
+	case s.commit.Missing():
+		return s.deleted()
+	case s.commit.moved():
+		return s.skipped()
+	}
+	return Gap{}
+}
+
+// completeBelow returns the highest offset that a scheduler is known to have committed.
+func (s *situation) completeBelow() (below int64, known bool) {
+	below = s.elsewhere().Below
+	if s.last != nil {
+		below = max(below, s.last.Offset)
+	}
+	return below, s.last != nil || len(s.others) > 0
+}
+
+func (s *situation) deleted() Gap {
+	from, known := s.completeBelow()
+	if s.commit == Unstarted { // The deleted records may have been another program's.
+		from = max(from, s.Committed)
+		known = false
+	}
+	switch {
+	case s.LogStart <= from:
+		return Gap{}
+	case known:
+		return Gap{Lost: s.LogStart - from}
+	}
+	return Gap{Unaccounted: fmt.Sprintf("the log's start was deleted, and no commit says whether the records at offsets %d to %d were sent: "+
+		"if a scheduler was to deliver them, compare with the targets and have the producers send the missing ones again", from, s.LogStart-1)}
+}
+
+func (s *situation) skipped() Gap {
+	from, known := s.completeBelow()
+	if !known || s.Committed > s.LogEnd { // The warning about the offset covers the first case, and a hold the second.
+		return Gap{}
+	}
+	gap := Gap{Lost: max(min(s.Committed, s.LogStart)-from, 0)}
+	from = max(from, s.LogStart)
+	if from < s.Committed {
+		gap.Unaccounted = fmt.Sprintf("the offset was moved forward past offsets %d to %d, and pending records among them will not be sent: "+
+			"look at them with scheduler explain, and have the producers send them again", from, s.Committed-1)
+	}
+	return gap
 }

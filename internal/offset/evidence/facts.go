@@ -6,7 +6,9 @@
 package evidence
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -215,4 +217,321 @@ func (s *situation) age() time.Duration {
 
 func (s *situation) mayHaveExpired() bool {
 	return s.commit == NoCommit && s.KeptFor > 0 && s.age() > s.KeptFor
+}
+
+// Partition is a newly assigned source partition, with the kind of its commit.
+type Partition struct {
+	Topic  string
+	ID     int32
+	Commit Commit
+}
+
+// Lookup is a source of facts beside the commit and the log. Its functions do not block, and are safe for concurrent use.
+type Lookup struct {
+	// Name completes the sentence "the partition waits for".
+	Name   string
+	Needed func(Partition) bool
+	// Begin returns one search for all the partitions.
+	Begin func([]Partition) Search
+}
+
+// Search is one use of a Lookup. Its methods are not called concurrently.
+type Search interface {
+	// Continue returns nil once the brokers have answered, even if with a refusal. After an error it may be called again.
+	Continue(ctx context.Context) error
+	// AddTo adds what is known of a partition so far. incomplete is nil if Continue has succeeded.
+	AddTo(f *Facts, p Partition, incomplete error)
+}
+
+// other is another scheduler group's decoded commit.
+type other struct {
+	offset.Info
+
+	group string
+	set   *offset.Set
+	// sameLog is false if our commit has a later leader epoch. The log may then have been truncated, and offsets reused.
+	sameLog bool
+}
+
+// sentNothing reports whether the group has stopped without reading a record. Its offset would not show that, because one pending
+// record keeps it at 0.
+func (c OtherCommit) sentNothing(id offset.TopicID) bool {
+	set, err := offset.Decode(c.Metadata, id, c.Offset)
+	if err != nil || !c.Stopped {
+		return false
+	}
+	return set.Completions().Reached() == 0 && set.Hold == nil
+}
+
+func decodeOthers(f Facts) (others []other) {
+	for _, c := range f.Others {
+		set, err := offset.Decode(c.Metadata, f.TopicID, c.Offset)
+		if err != nil {
+			continue
+		}
+		info, _ := offset.Inspect(c.Metadata) // It was decoded above.
+		sameLog := f.Epoch.Number() <= c.Epoch.Number()
+		others = append(others, other{Info: info, group: c.Group, set: set, sameLog: sameLog})
+	}
+	return others
+}
+
+// horizon returns the latest due time, in epoch ms, of the records that a commit counts as done above its offset. It is 0
+// if the commit does not say.
+func horizon(info offset.Info) (due int64) {
+	if p := info.Progress; p != nil && p.Horizon != nil {
+		due = max(due, p.Horizon.Due)
+	}
+	for _, segment := range info.Segments {
+		if segment.Horizon != nil {
+			due = max(due, segment.Horizon.Due)
+		}
+		for _, lane := range segment.Lanes {
+			due = max(due, lane.Horizon.Due)
+		}
+	}
+	return due
+}
+
+// horizonFrom is like horizon, but ignores the segments that end below an offset.
+func (o other) horizonFrom(from int64) int64 {
+	info := o.Info
+	info.Segments = nil
+	for _, segment := range o.Segments {
+		if segment.To > from {
+			info.Segments = append(info.Segments, segment)
+		}
+	}
+	return horizon(info)
+}
+
+// lead says whether another group has completed records that our commit counts as pending and does not hold.
+type lead uint8
+
+const (
+	noLead        lead = iota
+	leadInRecords      // the commits leave it open, and the records' due times decide
+	mayLead            // the commits show it, or nothing can rule it out
+)
+
+func (o other) leadOver(own offset.Info, ownSet *offset.Set) lead {
+	if o.Reached <= own.Offset || o.coveredBy(own.Hold) {
+		return noLead
+	}
+	if o.Offset > own.Offset || o.Reached > own.Reached {
+		return mayLead
+	}
+	// It may have sent only a part of a backlog.
+	order := o.set.Compare(ownSet)
+	unordered := order == offset.Diverged && own.Progress == nil
+	switch {
+	case unordered && DescribesByDueTime(own) && DescribesByDueTime(o.Info):
+		return leadInRecords
+	case unordered, order == offset.Ahead, o.horizonFrom(own.Offset) > horizon(own):
+		return mayLead
+	case o.sameLog && o.mayHaveCompletedOurs(own) && o.set.ConflictsWith(ownSet):
+		return mayLead
+	}
+	return noLead
+}
+
+// mayHaveCompletedOurs is false if o has sent nothing and refuses other records than we do. It has then only dead-lettered records
+// that we still have to send.
+func (o other) mayHaveCompletedOurs(own offset.Info) bool {
+	sameRefusals := o.Fingerprint>>32 == own.Fingerprint>>32
+	return sameRefusals || horizon(o.Info) > 0
+}
+
+// DescribesByDueTime reports whether a commit alone can say of any record whether it is complete.
+func DescribesByDueTime(info offset.Info) bool {
+	holdsLog := info.Hold != nil && info.Hold.Due == offset.Everything
+	return info.Progress == nil && !holdsLog
+}
+
+// coveredBy reports whether our hold was made with all that o has completed in view. It was not if o has the same hold, because o
+// has then taken over from us.
+func (o other) coveredBy(h *offset.Hold) bool {
+	if h == nil {
+		return false
+	}
+	inherited := o.Hold != nil && o.Hold.Below == h.Below && o.Hold.Due == h.Due
+	return !inherited && h.Below >= o.Reached && h.Due >= horizon(o.Info)
+}
+
+// sentUntil returns the latest due time of a record that o may have sent and that the commit own counts as pending.
+func (o other) sentUntil(own offset.Info, now int64) int64 {
+	sameDueTimes := uint32(o.Fingerprint) == uint32(own.Fingerprint)
+	if due := horizon(o.Info); due > 0 && sameDueTimes && o.Offset <= own.Offset {
+		return due
+	}
+	return now
+}
+
+func (s *situation) ownSet() *offset.Set {
+	set, _ := offset.Decode(s.Metadata, s.TopicID, s.Committed) // Classify has decoded it.
+	return set
+}
+
+// ahead returns the other groups that may have continued since our own commit.
+func (s *situation) ahead() (ahead []other) {
+	if s.commit != Own {
+		return nil
+	}
+	ownSet := s.ownSet()
+	for _, o := range s.others {
+		if o.leadOver(s.own, ownSet) != noLead {
+			ahead = append(ahead, o)
+		}
+	}
+	return ahead
+}
+
+// leadingGroup returns a group whose progress ours lacks, or "".
+func (s *situation) leadingGroup() string {
+	candidates := s.others
+	if s.commit == Own {
+		candidates = s.ahead()
+	}
+	if len(candidates) == 0 {
+		return ""
+	}
+	return candidates[0].group
+}
+
+// Elsewhere says which records other scheduler groups have completed, whatever their due times.
+type Elsewhere struct {
+	Below int64 // every record below this offset
+	// RefusedBelow: the records below this offset that are dead-lettered as soon as they are read.
+	RefusedBelow int64
+}
+
+func (s *situation) elsewhere() (e Elsewhere) {
+	for _, o := range s.others {
+		e.Below = max(e.Below, o.Offset)
+		e.RefusedBelow = max(e.RefusedBelow, o.Reached)
+	}
+	return e
+}
+
+// Unordered has commits that describe their records by due time, and do not show which of them is further. Only the records can.
+type Unordered struct {
+	Own    *offset.Set
+	Others []GroupCommit
+}
+
+// GroupCommit is a scheduler group's decoded commit.
+type GroupCommit struct {
+	Group string
+	Set   *offset.Set
+}
+
+// Reached returns the offset from which no other group has completed a record.
+func (u *Unordered) Reached() (reached int64) {
+	for _, o := range u.Others {
+		reached = max(reached, o.Set.Reached())
+	}
+	return reached
+}
+
+// WhyContinued is the cause of a hold for which a group's commit or a record is the proof.
+func WhyContinued(group string) string {
+	return fmt.Sprintf("scheduler group %q has continued since this group's commit", group)
+}
+
+// unordered returns nil unless other groups may be ahead of our commit, and the records can tell that of each.
+func (s *situation) unordered() *Unordered {
+	ahead := s.ahead()
+	if len(ahead) == 0 {
+		return nil
+	}
+	u := &Unordered{Own: s.ownSet()}
+	for _, o := range ahead {
+		if o.leadOver(s.own, u.Own) != leadInRecords {
+			return nil
+		}
+		u.Others = append(u.Others, GroupCommit{Group: o.group, Set: o.set})
+	}
+	return u
+}
+
+// LeftInterval is how often a lookup is repeated while it sets Facts.Left.
+const LeftInterval = time.Second
+
+// Left names the group for which all partitions of a topic wait. The zero value is none.
+type Left struct {
+	Group string
+	Kind  LeftKind
+}
+
+// LeftKind says why a topic is left to a group.
+type LeftKind uint8
+
+// The kinds of Left.
+const (
+	Undecided   LeftKind = iota // two groups are finding out which of them reads the topic, which takes seconds
+	ToScheduler                 // another scheduler group reads it
+	ToReader                    // another program's consumer group reads this retry topic
+)
+
+// Why explains to an operator why the topic is left alone.
+func (l Left) Why() string {
+	if l.Kind == ToReader {
+		return fmt.Sprintf("the topic is left alone and its retries are not scheduled, because consumer group %q reads it and may retry them itself", l.Group)
+	}
+	return fmt.Sprintf("the topic is left alone until scheduler group %q has not read it for 10 minutes", l.Group)
+}
+
+// Advice tells the operator what to do about a topic that is left alone.
+func (l Left) Advice(topic string) string {
+	if l.Kind == ToReader {
+		return "give the scheduler another retry topic, as scheduler topics create proposes; " +
+			"or, if that group only archives or monitors this one, run scheduler offsets take --topic " + topic
+	}
+	return "if that group is to keep it, let this file no longer list or match it; to move it here now, stop both groups and run scheduler offsets copy"
+}
+
+// Predecessor returns the commit of a stopped group that has all that any group is known to have sent, and more than ours. It may be nil.
+func (f *Facts) Predecessor() *OtherCommit {
+	s := newSituation(*f)
+	if !s.lagsOneGroup() {
+		return nil
+	}
+	i := slices.IndexFunc(s.Others, func(c OtherCommit) bool { return c.Group == s.others[0].group && c.Stopped })
+	if i < 0 {
+		return nil
+	}
+	return &s.Others[i]
+}
+
+func (s *situation) lagsOneGroup() bool {
+	if len(s.others) != 1 {
+		return false
+	}
+	if s.commit.Missing() {
+		return s.last == nil // Our checkpoint may stand for a later commit.
+	}
+	other := s.others[0]
+	covers := other.Offset >= s.own.Offset && other.Reached >= s.own.Reached
+	return otherGroupIsAhead(s) && covers && !other.set.ConflictsWith(s.ownSet())
+}
+
+// handedOver returns the completed set of Facts.Handover, or nil unless it can replace the commit.
+func (s *situation) handedOver() *offset.Set {
+	if s.Handover == nil || !s.lagsOneGroup() {
+		return nil
+	}
+	set, _ := offset.Decode(s.Handover.Commit, s.TopicID, s.Handover.Offset) // CheckpointOf has decoded it.
+	return set.Outdated(true)
+}
+
+func readerHasFinished(s *situation) bool {
+	return s.Reader != nil && s.commit.Missing() && min(s.Reader.Offset, s.LogEnd) > s.LogStart
+}
+
+func whyReader(s *situation) string {
+	return fmt.Sprintf("consumer group %q has read these retries, and may have finished them as Spring's @RetryableTopic does", s.Reader.Group)
+}
+
+func finishedByReader(s *situation) *offset.Hold {
+	return s.retriesBelow(min(s.Reader.Offset, s.LogEnd))
 }
