@@ -2,6 +2,7 @@ package forward
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -361,4 +362,222 @@ func (p *Port) end(s *delivery, o delay.Outcome) {
 	}
 	p.mu.Unlock()
 	p.ready.signal()
+}
+
+const (
+	// usualHeaders is the initial estimate of a forwarded record's headers: delay-id, delay-due and a few original ones.
+	usualHeaders = 5
+	// usualValues estimates the size in bytes of the header values that the scheduler adds to a record. It covers
+	// the partition, offset, timestamp and due time in decimal, but not the source topic's name.
+	usualValues = 42
+	// maxHeaders limits how many headers are preallocated for each record.
+	maxHeaders = 32
+)
+
+// builder builds outgoing records. Their headers share one buffer, sized from the records of the previous send.
+type builder struct {
+	now         int64
+	out         []delay.Outgoing
+	space       delay.Space
+	headers     int               // total number of headers built
+	partitioner delay.Partitioner // the target's partitioner
+}
+
+func (b *builder) add(s *delivery) {
+	o := delay.Origin{Topic: s.port.topic, Partition: s.port.partition, Offset: s.entry.Offset, Due: s.entry.Due}
+	m := s.entry.Message
+	target := s.lane.target
+	var out delay.Outgoing
+	switch {
+	case s.refusal == nil:
+		out = m.Forward(s.port.rules, o, target, &b.space)
+		out.Placement = m.Place(b.partitioner, target)
+	case s.pointer:
+		out = m.Pointer(o, target, *s.refusal, b.now)
+	default:
+		out = m.DeadLetter(s.port.rules, o, target, *s.refusal, b.now, &b.space)
+	}
+	b.headers += len(out.Headers)
+	out.Tag = s
+	b.out = append(b.out, out)
+}
+
+// delivery is one attempt to send a record, and the Tag that the producer returns with its Ack. It is
+// never reused, so a duplicate or late Ack cannot complete another record.
+type delivery struct {
+	entry bucket.Entry
+	port  *Port
+	lane  *sharedLane
+	bytes int64 // in-flight capacity that the record uses
+	epoch uint32
+	// second is when the record was sent, in seconds of boot time. It is the constant unsealed while the
+	// record waits for a transaction.
+	second  int32
+	refusal *delay.Refusal // the dead-letter reason; nil if the record goes to its target
+
+	// The small fields are adjacent to avoid padding, because this struct is allocated for every record in flight.
+	isolations uint16 // lane.isolations at the time the record was accepted; differs if a target partition has failed since
+	queued     bool   // the record came from the queue of dead letters, and goes back there if the send fails
+	pointer    bool   // dead-letter only the record's topic, partition and offset, because its payload is too large
+	txnTrial   bool   // the record tests a recovering target under exactly-once, and is never committed
+
+	// Protected by Port.mu.
+	state      deliveryState
+	outcome    delay.Outcome
+	prev, next *delivery // links in the port's deliveryList
+}
+
+// deliveryState says which of its two events a delivery has had: the producer's Ack, and the outcome for its port.
+// They can come in either order:
+//
+//	outstanding -> answered -> settled
+//	outstanding -> endedEarly -> settled
+type deliveryState uint8
+
+const (
+	outstanding deliveryState = iota
+	answered                  // the Ack has come, and the outcome is being decided
+	endedEarly                // the port no longer waits for an Ack: it has stopped, or the record was never produced
+	settled
+)
+
+func (st deliveryState) hasAck() bool     { return st == answered || st == settled }
+func (st deliveryState) hasOutcome() bool { return st == endedEarly || st == settled }
+
+func (st deliveryState) afterAck() deliveryState {
+	if st.hasOutcome() {
+		return settled
+	}
+	return answered
+}
+
+func (st deliveryState) afterOutcome() deliveryState {
+	if st.hasAck() {
+		return settled
+	}
+	return endedEarly
+}
+
+// sentWith reports whether two records have the same port and lane, and were sent in the same second.
+func (s *delivery) sentWith(other *delivery) bool {
+	return s.port == other.port && s.lane == other.lane && s.second == other.second
+}
+
+func (s *delivery) size() int64 {
+	if s.pointer {
+		return recordOverhead
+	}
+	return sizeOf(&s.entry)
+}
+
+// deliveryList holds a port's records from when they are accepted until Port.Drain reports them. Port.mu protects it.
+type deliveryList struct {
+	metrics  *metrics
+	first    *delivery   // linked list of the deliveries without an outcome
+	results  []*delivery // the deliveries with an outcome, for Drain
+	returned int         // how many entries of the field results have the outcome delay.Returned
+}
+
+func (d *deliveryList) link(s *delivery) {
+	s.next = d.first
+	if d.first != nil {
+		d.first.prev = s
+	}
+	d.first = s
+}
+
+func (d *deliveryList) end(s *delivery, o delay.Outcome) {
+	d.unlink(s)
+	s.outcome = o
+	d.results = append(d.results, s)
+	switch o {
+	case delay.Returned:
+		d.returned++
+		d.metrics.returned.Inc()
+	case delay.InDoubt:
+		d.metrics.inDoubt.Inc()
+	case delay.Sent, delay.DeadLettered, delay.AwaitingDLQ:
+	}
+}
+
+func (d *deliveryList) unlink(s *delivery) {
+	s.state = s.state.afterOutcome()
+	if s.prev != nil {
+		s.prev.next = s.next
+	} else {
+		d.first = s.next
+	}
+	if s.next != nil {
+		s.next.prev = s.prev
+	}
+	s.prev = nil
+	s.next = nil
+}
+
+// spareRecords[i] holds empty slices with room for at least 1<<i records. The sizes are kept apart, so that a small
+// transaction does not keep a large slice alive.
+var spareRecords [bits.UintSize]sync.Pool
+
+// Recycle lets a later transaction reuse a slice that Port.Seal returned. Calling it is optional. The caller must not
+// use the slice afterwards.
+func Recycle(records []delay.Outgoing) {
+	if cap(records) == 0 {
+		return
+	}
+	clear(records)
+	records = records[:0]
+	spareRecords[bits.Len(uint(cap(records)))-1].Put(&records)
+}
+
+// growRecords moves records to a slice with room for n records in all, and recycles the old slice. n must be positive.
+func growRecords(records []delay.Outgoing, n int) []delay.Outgoing {
+	defer Recycle(records)
+	size := bits.Len(uint(n - 1))
+	if spare, ok := spareRecords[size].Get().(*[]delay.Outgoing); ok {
+		return append(*spare, records...)
+	}
+	return append(make([]delay.Outgoing, 0, 1<<size), records...)
+}
+
+const (
+	// recordOverhead estimates the bytes that a record in flight needs beyond its payload: its delivery struct,
+	// up to usualHeaders headers, and its share of the producer's batch.
+	recordOverhead = 256
+	// headerOverhead is what each further header needs, even an empty one: a delay.Header and the producer's pointer to it.
+	headerOverhead = 48 + 8
+)
+
+// queuedSize returns the memory of a record whose headers are still packed.
+func queuedSize(e *bucket.Entry) int64 { return int64(len(e.Message)) + recordOverhead }
+
+// sizeOf returns the memory of a record in flight.
+func sizeOf(e *bucket.Entry) int64 {
+	return queuedSize(e) + int64(max(e.Message.HeaderCount()-usualHeaders, 0))*headerOverhead
+}
+
+// Meter counts one target's records in flight, for a rate limit. It is told when records are sent and when they get their
+// outcome. That includes the records of a port that was closed or abandoned, because they can still reach the target. Dead
+// letters are not counted. A Meter must be safe for concurrent use, and must not block or call the Forwarder.
+type Meter interface {
+	// Begin counts n records that go to the producer, or begin to wait for a transaction.
+	Begin(n int)
+	// End reports that n records counted by Begin are no longer in flight: they were acknowledged, they failed, or their
+	// transaction ended. Each record is reported once. produced is false for records that were taken back before they reached the
+	// producer.
+	End(n int, produced bool)
+}
+
+// UseMeters sets the function that returns a target's Meter. That function returns nil for a target without a rate limit. Call
+// UseMeters before the first Open.
+func (f *Forwarder) UseMeters(meter func(target string) Meter) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lanes.meter = meter
+}
+
+// endMetering tells the target's Meter of a record's outcome.
+func (s *delivery) endMetering(produced bool) {
+	if s.lane.meter != nil && s.refusal == nil {
+		s.lane.meter.End(1, produced)
+	}
 }
