@@ -13,10 +13,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"delay-scheduler/internal/kafkaio"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"delay-scheduler/delay"
+	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/offset"
 )
 
 // errHandlersHang is the error with which a Consumer fails when more than MaxAbandoned handler calls hang.
@@ -320,4 +322,301 @@ func (c *Consumer) begin(at topicPartition, session kafkaio.Session, claim kafka
 			delete(c.assigned, at)
 		}
 	})
+}
+
+// Special start offsets for Log.Resume.
+const (
+	fromStart int64 = -1
+	// fromEnd starts reading at the end of the log. The offset lies beyond any log, so the first batch has Truncated set.
+	fromEnd int64 = 1 << 60
+)
+
+// Log reads partitions.
+type Log interface {
+	// Resume opens a stream at the offset from. It first checks the log against reached, the position to which an earlier stream
+	// had read. If the log was truncated below that position, a Truncated batch comes before any record.
+	Resume(topic string, partition int32, id offset.TopicID, from int64, reached offset.Position) kafkaio.Stream
+}
+
+// Outlet produces records to retry and dead-letter topics.
+type Outlet interface {
+	// Send queues a record and never blocks. done is called once, from any goroutine, and must not
+	// block. A nil error means that all in-sync replicas have the record. Any error but ErrUncertain
+	// means that it was not written.
+	Send(rec delay.Outgoing, done func(error))
+}
+
+// Transactor writes records and stores an offset in one transaction.
+type Transactor interface {
+	// Transact returns nil if the transaction committed. It returns ErrUncertain only if ctx ends before the outcome
+	// is known. Any other error means that nothing was committed. Rejected records are in a
+	// *kafkaio.RecordError. Transact does not call c.Done.
+	Transact(ctx context.Context, records []delay.Outgoing, s kafkaio.Session, c kafkaio.Commit) error
+}
+
+// The errors of an Outlet or a Transactor, beside kafkaio's errors of a commit. Any other error is transient, and means that nothing
+// was written.
+var (
+	// ErrTooLarge means that the record exceeds the topic's size limit.
+	ErrTooLarge = errors.New("the topic takes no record of this size")
+	// ErrRejected means that the topic permanently rejects this particular record.
+	ErrRejected = errors.New("the topic refuses the record")
+	// ErrUncertain means that the write may or may not have succeeded.
+	ErrUncertain = errors.New("it is not known whether this was done")
+	// ErrFatal means that the producer has failed permanently.
+	ErrFatal = errors.New("the producer cannot go on")
+)
+
+// ProduceError converts the result of a write to one of the errors above. The texts go into dead letters.
+func ProduceError(err *kafkaio.Error, uncertain bool) error {
+	switch {
+	case uncertain && err == nil:
+		return ErrUncertain
+	case err == nil:
+		return nil
+	case uncertain:
+		return fmt.Errorf("%w: %w", ErrUncertain, err)
+	}
+	switch err.Class {
+	case kafkaio.TooLarge:
+		return fmt.Errorf("%w: %w", ErrTooLarge, err)
+	case kafkaio.Rejected:
+		return fmt.Errorf("%w: %w", ErrRejected, err)
+	case kafkaio.Fatal:
+		return fmt.Errorf("%w: %w", ErrFatal, err)
+	case kafkaio.Transient, kafkaio.UnknownTopic, kafkaio.NotAuthorized, kafkaio.Aborted:
+	}
+	return err
+}
+
+// The values of Stall.Reason, which says why a partition cannot be read any further.
+const (
+	StallFetch              = "fetch"
+	StallHangingTransaction = "hanging_transaction"
+	StallBatchTooLarge      = "batch_too_large"
+)
+
+var stallReasons = []string{StallFetch, StallHangingTransaction, StallBatchTooLarge}
+
+// Stall describes a partition that cannot be read any further. The consumer waits, and skips no record.
+type Stall struct {
+	Topic     string
+	Partition int32
+	Reason    string
+	Detail    string
+}
+
+// Stalled lists the assigned partitions that cannot be read any further.
+func (c *Consumer) Stalled() []Stall {
+	var stalls []Stall
+	for _, p := range c.owned() {
+		if s := p.reader.stall.Load(); s != nil {
+			stalls = append(stalls, *s)
+		}
+	}
+	return stalls
+}
+
+// stallOf returns why the partition cannot be read beyond b, or "".
+func stallOf(b *kafkaio.Batch) (reason, detail string) {
+	switch {
+	case errors.Is(b.Err, kafkaio.ErrBatchTooLarge):
+		return StallBatchTooLarge, b.Err.Error()
+	case b.Err != nil:
+		return StallFetch, b.Err.Error()
+	case b.Hanging != nil:
+		return StallHangingTransaction, describeHanging(b.Hanging)
+	}
+	return "", ""
+}
+
+func describeHanging(t *kafkaio.Transaction) string {
+	producer := "an unknown producer"
+	if t.ProducerID >= 0 {
+		producer = fmt.Sprintf("producer id %d", t.ProducerID)
+	}
+	return fmt.Sprintf("a transaction of %s has been open at offset %d for at least %v and blocks all later records: "+
+		"restart that producer, or use kafka-transactions.sh find-hanging and abort", producer, t.Offset, t.Open.Round(time.Second))
+}
+
+// noteStall records whether batch b shows that the partition cannot be read further, and logs when the reason changes.
+func (r *reader) noteStall(b *kafkaio.Batch) {
+	reason, detail := stallOf(b)
+	if reason == "" {
+		if r.swapStall(nil) != "" {
+			r.log.Info("partition can be read again")
+		}
+		return
+	}
+	if r.swapStall(&Stall{r.claim.Topic, r.claim.Partition, reason, detail}) != reason {
+		r.log.Warn("partition cannot be read", zap.String("reason", reason), zap.String("error", detail))
+	}
+}
+
+// swapStall stores why the partition cannot be read (nil if it can), updates the metric and returns the previous reason.
+func (r *reader) swapStall(s *Stall) (was string) {
+	if old := r.stall.Swap(s); old != nil {
+		was = old.Reason
+		if s != nil && s.Reason == was {
+			return was
+		}
+		r.metrics.stalled[was].Dec()
+	}
+	if s != nil {
+		r.metrics.stalled[s.Reason].Inc()
+	}
+	return was
+}
+
+// metrics holds a consumer's Prometheus metrics. No label value comes from a record, so producers cannot add series.
+type metrics struct {
+	records   *prometheus.CounterVec
+	failures  *prometheus.CounterVec
+	seconds   *prometheus.HistogramVec
+	waiting   *prometheus.GaugeVec
+	lost      *prometheus.CounterVec
+	stalled   *prometheus.GaugeVec
+	truncated *prometheus.CounterVec
+}
+
+// partitionMetrics holds the metrics for one partition's topic, with their labels resolved.
+type partitionMetrics struct {
+	done, retried, deadLettered, lost prometheus.Counter
+	snoozed, truncated                prometheus.Counter
+	failures                          map[string]prometheus.Counter // by cause
+	seconds                           prometheus.Observer
+	waiting                           prometheus.Gauge
+	stalled                           map[string]prometheus.Gauge // by reason
+}
+
+func newMetrics(c *Consumer, reg prometheus.Registerer) (*metrics, error) {
+	const namespace = "retry_consumer"
+	m := &metrics{
+		records: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: namespace, Name: "records_total",
+			Help: "Records that were handled, snoozed, or written to a retry or dead-letter topic.",
+		}, []string{"topic", "outcome"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: namespace, Name: "handler_failures_total", Help: "Calls of the handler that did not succeed, quick attempts included.",
+		}, []string{"topic", "cause"}),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Namespace: namespace, Name: "handler_seconds", Help: "Time in the handler.",
+			Buckets: []float64{.001, .005, .01, .05, .1, .5, 1, 5, 10, 30, 60},
+		}, []string{"topic"}),
+		waiting: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Namespace: namespace, Name: "waiting_records",
+			Help: "Records that wait for a retry or dead-letter topic to take them, or for an earlier one of their key.",
+		}, []string{"topic"}),
+		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: namespace, Name: "lost_offsets_total", Help: "Offsets deleted before they were read.",
+		}, []string{"topic"}),
+		truncated: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: namespace, Name: "truncated_logs_total", Help: "Times a log was found truncated below what had been read.",
+		}, []string{"topic"}),
+		stalled: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Namespace: namespace, Name: "stalled_partitions", Help: "Assigned partitions that cannot be read any further.",
+		}, []string{"topic", "reason"}),
+	}
+	if reg == nil {
+		return m, nil
+	}
+	abandoned := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: namespace, Name: "abandoned_handlers", Help: "Handlers that timed out and have not returned.",
+	}, func() float64 { return float64(c.abandoned.Load()) })
+	// The group label lets one service register consumers for several groups.
+	reg = prometheus.WrapRegistererWith(prometheus.Labels{"group": c.opts.Group}, reg)
+	for _, collector := range []prometheus.Collector{m.records, m.failures, m.seconds, m.waiting, m.lost, m.stalled, m.truncated, abandoned} {
+		if err := reg.Register(collector); err != nil {
+			return nil, fmt.Errorf("register the metrics of group %s: %w", c.opts.Group, err)
+		}
+	}
+	return m, nil
+}
+
+func (m *metrics) of(topic string) *partitionMetrics {
+	p := &partitionMetrics{
+		done:         m.records.WithLabelValues(topic, "done"),
+		retried:      m.records.WithLabelValues(topic, "retry"),
+		snoozed:      m.records.WithLabelValues(topic, "snooze"),
+		deadLettered: m.records.WithLabelValues(topic, "dead_letter"),
+		lost:         m.lost.WithLabelValues(topic),
+		truncated:    m.truncated.WithLabelValues(topic),
+		seconds:      m.seconds.WithLabelValues(topic),
+		waiting:      m.waiting.WithLabelValues(topic),
+		failures:     map[string]prometheus.Counter{},
+		stalled:      map[string]prometheus.Gauge{},
+	}
+	for _, reason := range stallReasons {
+		p.stalled[reason] = m.stalled.WithLabelValues(topic, reason)
+	}
+	for _, cause := range causes {
+		p.failures[cause] = m.failures.WithLabelValues(topic, cause)
+	}
+	return p
+}
+
+// maxWaitingBytes limits the memory of a consumer's waiting records: those not yet written to a retry or dead-letter
+// topic, and those behind a slow or failing record. Above the limit, a partition with waiting records takes no new ones.
+const maxWaitingBytes = 64 << 20
+
+// waitingMeter counts the memory of waiting records, for the limit maxWaitingBytes.
+type waitingMeter struct {
+	bytes   *atomic.Int64 // points to Consumer.waiting, the total of all partitions
+	records prometheus.Gauge
+}
+
+// charge adds a waiting record's size to the total. It copies the record, which would otherwise keep its fetch buffer in memory.
+func (m *waitingMeter) charge(t *task) {
+	if t.weight > 0 {
+		return
+	}
+	t.rec, t.weight = cloneRecord(t.rec)
+	m.bytes.Add(t.weight)
+	m.records.Inc()
+}
+
+func (m *waitingMeter) release(t *task) {
+	if t.weight > 0 {
+		m.bytes.Add(-t.weight)
+		m.records.Dec()
+		t.weight = 0
+	}
+}
+
+// taskBytes estimates the memory that a waiting record needs beyond its payload.
+const taskBytes = 512
+
+// cloneRecord returns a deep copy of a record, and its size in memory.
+func cloneRecord(rec *delay.Record) (*delay.Record, int64) {
+	c := copyRecord(rec)
+	return &c, int64(payloadSize(rec)) + taskBytes + int64(len(rec.Headers))*48
+}
+
+func payloadSize(rec *delay.Record) int {
+	size := len(rec.Key) + len(rec.Value)
+	for i := range rec.Headers {
+		size += len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
+	}
+	return size
+}
+
+// copyRecord returns a record that shares no memory with rec.
+func copyRecord(rec *delay.Record) delay.Record {
+	buffer := make([]byte, 0, payloadSize(rec))
+	take := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		from := len(buffer)
+		buffer = append(buffer, b...)
+		return buffer[from:len(buffer):len(buffer)]
+	}
+	c := *rec
+	c.Key = take(rec.Key)
+	c.Value = take(rec.Value)
+	c.Headers = slices.Clone(rec.Headers)
+	for i, h := range rec.Headers {
+		c.Headers[i] = delay.Header{Key: take(h.Key), Value: take(h.Value)}
+	}
+	return c
 }

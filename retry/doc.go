@@ -1,6 +1,6 @@
 // Package retry has both sides of a retry: the scheduler's backoff Policy and circuit Breaker, and the
 // Consumer for services written in Go. It imports no Kafka client; kafka.NewRetryConsumer supplies the
-// interfaces in contract.go.
+// interfaces in consumer.go.
 //
 // Applications can rely on these names, with the types, fields and constants that they lead to:
 //
