@@ -285,3 +285,89 @@ func crcBytes(crc uint32, b []byte, null bool) uint32 {
 	}
 	return crc32.Update(^crc, castagnoli, b)
 }
+
+// HeaderDelayRescheduled marks a copy of a pending record that has a new due time. It comes just before delay-carry,
+// and holds the offset of the record that was rescheduled. On a dead letter it is renamed HeaderDLQRescheduled.
+const (
+	HeaderDelayRescheduled = "delay-rescheduled"
+	HeaderDLQRescheduled   = "dlq-rescheduled"
+)
+
+// verdictRequest is both the key and the delay-cancel value of the record that VerdictRequest builds.
+const verdictRequest = "delay-scheduler/verdict-request"
+
+// RescheduledCopyOf is like CopyOf, but the copy has a new due time, in epoch ms. The copy keeps the record's delay-id
+// and attempt count. max_delay still counts from the original's time, so check the copy with a Parser before writing it.
+//
+// First write a VerdictRequest to the partition and wait for the commit that answers it. Later commits then
+// say whether the copy has replaced its original.
+func RescheduledCopyOf(rec *Record, topicID [16]byte, due int64) Outgoing {
+	first := *rec
+	if c, ok := copyIn(rec); ok {
+		first = c.firstOf(rec)
+	}
+	first.Headers = slices.DeleteFunc(slices.Clone(first.Headers), func(h Header) bool {
+		key := string(h.Key)
+		return key == HeaderNextRetryTime || key == HeaderDeliverAt || key == HeaderDelayMS || key == HeaderDelayRescheduled
+	})
+	first.Headers = appendText(first.Headers, HeaderDeliverAt, strconv.FormatInt(due, 10))
+	first.Headers = appendText(first.Headers, HeaderDelayRescheduled, strconv.FormatInt(rec.Offset, 10))
+	return Copy{
+		TopicID: topicID, Partition: rec.Partition, Of: rec.Offset,
+		First: first.Offset, Timestamp: max(first.Timestamp, -1), AppendTime: first.AppendTime,
+	}.record(&first, first.Headers)
+}
+
+// IsRescheduled reports whether rec was made by RescheduledCopyOf, or is a later copy of such a record.
+func IsRescheduled(rec *Record) bool {
+	h := rec.Headers
+	n := len(rec.Headers)
+	return n >= 2 && endsWithCarry(h) && string(h[n-2].Key) == HeaderDelayRescheduled
+}
+
+// ChangesDue reports whether rec, a copy of a pending record, was written to give that record a new due time. c is rec's parsed
+// delay-carry header. The result is false if rec is only a plain copy of a record that was rescheduled earlier.
+func (c Copy) ChangesDue(rec *Record) bool {
+	if !IsRescheduled(rec) {
+		return false
+	}
+	of, kind := readDecimal(rec.Headers[len(rec.Headers)-2].Value)
+	return kind == whole && of == c.Of
+}
+
+// VerdictRequest returns a record that makes the scheduler commit its partition at once. Later commits then
+// also say whether each copy of a pending record has replaced its original (see offset.Set.Answers). The
+// record is a cancel of a reserved name, so it has no other effect.
+func VerdictRequest(topic string) Outgoing {
+	return Outgoing{Topic: topic, Key: []byte(verdictRequest), Headers: appendText(nil, HeaderDelayCancel, verdictRequest)}
+}
+
+// IsVerdictRequest reports whether rec was made by VerdictRequest.
+func IsVerdictRequest(rec *Record) bool {
+	return string(rec.Key) == verdictRequest && string(Find(rec.Headers, HeaderDelayCancel)) == verdictRequest
+}
+
+// HeaderDelayChange says who cancelled, rescheduled or released a record, and why. The scheduler does not read it, and leaves
+// it out of the records that it forwards or dead-letters.
+const HeaderDelayChange = "delay-change"
+
+// WithChanges returns the record with one delay-change header for each value, replacing those it had. If
+// the record has a valid delay-carry header, the checksum in that header is recomputed.
+func (o Outgoing) WithChanges(values ...[]byte) Outgoing {
+	rec := &Record{Key: o.Key, Value: o.Value, Headers: o.Headers}
+	c, isCopy := copyIn(rec)
+	o.Headers = make([]Header, 0, len(values)+len(rec.Headers))
+	for _, v := range values { // The new headers go first, because a delay-carry header must stay last.
+		o.Headers = append(o.Headers, Header{Key: []byte(HeaderDelayChange), Value: v})
+	}
+	o.Headers = append(o.Headers, slices.DeleteFunc(slices.Clone(rec.Headers), func(h Header) bool { return isChange(h.Key) })...)
+	if isCopy {
+		signed := c.record(rec, o.Headers[:len(o.Headers)-1])
+		o.Key = signed.Key
+		o.Value = signed.Value
+		o.Headers = signed.Headers
+	}
+	return o
+}
+
+func isChange(key []byte) bool { return string(key) == HeaderDelayChange }

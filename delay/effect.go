@@ -1,6 +1,12 @@
 package delay
 
-import "strconv"
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
 
 // The headers that name, cancel and expire a record. They are removed when a record is forwarded or replayed. If
 // delay-name were kept, a record that came back to a source would cancel a newer record with the same name.
@@ -196,4 +202,127 @@ func onDeadLetter(h Header) Header {
 		h.Key = []byte(key)
 	}
 	return h
+}
+
+const (
+	// MaxControlOffsets is the most offsets that one control record may list for cancelling.
+	MaxControlOffsets = 1024
+	// controlCancel is the value of a control record's delay-control header: the operation, "cancel", and format version 1.
+	controlCancel   = "cancel1"
+	maxControlBytes = 32 << 10
+	// noTopicID is the all-zero topic id, as Kafka prints it for a topic without an id.
+	noTopicID = "AAAAAAAAAAAAAAAAAAAAAA"
+)
+
+// Control is the value of a control record, which cancels records of its own partition by offset. The value
+// names that partition, so a control record that is mirrored or copied elsewhere cancels nothing.
+type Control struct {
+	Topic     string  `json:"topic"`
+	TopicID   string  `json:"topic_id"` // as Kafka's tools print it
+	Partition int32   `json:"partition"`
+	Offsets   []int64 `json:"offsets"` // ascending
+}
+
+// Record returns the control record that cancels the records at c.Offsets. It must be written to c.Partition.
+func (c *Control) Record() Outgoing {
+	value, _ := json.Marshal(c) // Marshalling strings and numbers cannot fail.
+	return Outgoing{Topic: c.Topic, Value: value, Headers: appendText(nil, HeaderDelayControl, controlCancel)}
+}
+
+// ReadControl parses and validates a control record, which cancels records by offset. It does not check the
+// topic id; call Control.For for that.
+func ReadControl(rec *Record) (*Control, error) {
+	if op := Find(rec.Headers, HeaderDelayControl); string(op) != controlCancel {
+		return nil, fmt.Errorf("the operation %s is unknown", show(op))
+	}
+	c := &Control{Partition: -1}
+	if len(rec.Value) > maxControlBytes || json.Unmarshal(rec.Value, c) != nil {
+		return nil, errors.New("the value is not a list of positions")
+	}
+	if c.Topic != rec.Topic || c.Partition != rec.Partition {
+		return nil, fmt.Errorf("it was written for partition %d of topic %s", c.Partition, show([]byte(c.Topic)))
+	}
+	if n := len(c.Offsets); n == 0 || n > MaxControlOffsets {
+		return nil, fmt.Errorf("it has %d offsets instead of 1 to %d", n, MaxControlOffsets)
+	}
+	last := int64(-1)
+	for _, offset := range c.Offsets {
+		if offset <= last || offset >= rec.Offset {
+			return nil, fmt.Errorf("offset %d is out of order or not below the control record", offset)
+		}
+		last = offset
+	}
+	return c, nil
+}
+
+// For reports whether the control record was written for the topic with the given id. If either id is missing, as
+// on brokers too old for topic ids, For returns true.
+func (c *Control) For(topicID string) bool {
+	return c.TopicID == topicID || c.TopicID == noTopicID || topicID == noTopicID
+}
+
+func whyControlIsRefused(rec *Record) string {
+	why := "it was written for another topic id"
+	if _, err := ReadControl(rec); err != nil {
+		why = err.Error()
+	}
+	return HeaderDelayControl + " cancels nothing: " + why + "; cancel by position with scheduler pending cancel"
+}
+
+// Position identifies a record. Its text form is topic/partition/offset.
+type Position struct {
+	Topic     string
+	Partition int32
+	// Offset is -1 where only the topic is known.
+	Offset int64
+}
+
+// ErrPosition is the error for text that is not a valid position.
+var ErrPosition = errors.New("want topic/partition/offset, such as orders-dlq/0/42")
+
+const maxPosition = maxTopicName + len("/2147483647/9223372036854775807")
+
+// ParsePosition parses topic/partition/offset. A topic alone gives partition and offset -1.
+func ParsePosition(s string) (Position, error) {
+	topic, place, whole := strings.Cut(s, "/")
+	if !ValidTopic(topic) {
+		return Position{}, fmt.Errorf("%q: %w", shorten(s, maxPosition), ErrPosition)
+	}
+	if !whole {
+		return Position{Topic: topic, Partition: -1, Offset: -1}, nil
+	}
+	first, second, _ := strings.Cut(place, "/")
+	partition, err := strconv.ParseUint(first, 10, 31)
+	if err != nil {
+		return Position{}, fmt.Errorf("%q: %w", s, ErrPosition)
+	}
+	offset, err := strconv.ParseUint(second, 10, 63)
+	if err != nil {
+		return Position{}, fmt.Errorf("%q: %w", s, ErrPosition)
+	}
+	return Position{Topic: topic, Partition: int32(partition), Offset: int64(offset)}, nil
+}
+
+// IsZero reports whether the position is empty.
+func (p Position) IsZero() bool { return p.Topic == "" }
+
+// String returns topic/partition/offset, or only the topic if the offset is unknown.
+func (p Position) String() string {
+	if p.Topic == "" || p.Offset < 0 {
+		return p.Topic
+	}
+	return string(appendPosition(nil, p.Topic, p.Partition, p.Offset))
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (p Position) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (p *Position) UnmarshalText(b []byte) (err error) {
+	if len(b) == 0 {
+		*p = Position{}
+		return nil
+	}
+	*p, err = ParsePosition(string(b))
+	return err
 }

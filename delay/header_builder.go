@@ -115,3 +115,142 @@ func (h *HeaderBuilder) AddTime(name string, t time.Time) {
 func (h *HeaderBuilder) AddTimeRoundedUp(name string, t time.Time) {
 	h.AddTime(name, t.Add(time.Millisecond-1).Truncate(time.Millisecond))
 }
+
+// HeaderCarrier lets a tracing library read and write a record's headers. It implements OpenTelemetry's
+// propagation.TextMapCarrier.
+type HeaderCarrier struct {
+	Headers *[]Header
+}
+
+// Get returns the value of the last header with this name that is not null, or "".
+func (c HeaderCarrier) Get(name string) string { return string(Find(*c.Headers, name)) }
+
+// Set replaces all headers with this name. It builds a new slice, because records may share the old one.
+func (c HeaderCarrier) Set(name, value string) {
+	others := slices.DeleteFunc(slices.Clone(*c.Headers), func(h Header) bool { return string(h.Key) == name })
+	*c.Headers = append(others, Header{Key: []byte(name), Value: []byte(value)})
+}
+
+// Keys returns the names of the headers that are not null, each once.
+func (c HeaderCarrier) Keys() []string {
+	var names []string
+	for _, h := range *c.Headers {
+		if h.Value != nil {
+			names = append(names, string(h.Key))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Delayed is a record to deliver later. All fields are optional.
+//
+// Its methods return what a kafka.DelayProducer would write, for a service with its own client, transaction or outbox. The result
+// shares no memory with the input. Write it with acks=all and Java's partitioner, murmur2, or cancels miss their records. That is
+// franz-go's default, sarama's NewMurmur2Partitioner and kafka-go's Murmur2Balancer.
+type Delayed struct {
+	Key, Value []byte // nil for a null
+	// Name lets a later record with the same key and name replace or cancel this one. It needs a key, and has at most 256 bytes.
+	Name string
+	// ExpiresAt is when the record is dead-lettered if it has not been sent.
+	ExpiresAt time.Time
+	// Headers are the application's own. Failure and delivery headers, as on a consumed record, are left out.
+	Headers []Header
+	// Cause is the record being handled, whose traceparent and tracestate are passed on.
+	Cause *Record
+	// Source is the delay topic. Default: <target>-delay.
+	Source string
+}
+
+// RecordAfter returns the record of kafka.DelayProducer.SendAfter, to be partitioned with murmur2.
+func (d Delayed) RecordAfter(target string, after time.Duration) (Outgoing, error) {
+	h := NewHeaderBuilder(d.Headers, d.Cause)
+	h.AddText(HeaderTargetTopic, target)
+	h.AddDuration(HeaderDelayMS, after, "")
+	return d.record(target, h)
+}
+
+// RecordAt returns the record of kafka.DelayProducer.SendAt, to be partitioned with murmur2.
+func (d Delayed) RecordAt(target string, at time.Time) (Outgoing, error) {
+	h := NewHeaderBuilder(d.Headers, d.Cause)
+	h.AddText(HeaderTargetTopic, target)
+	h.AddTimeRoundedUp(HeaderDeliverAt, at)
+	return d.record(target, h)
+}
+
+func (d Delayed) record(target string, h HeaderBuilder) (Outgoing, error) {
+	if d.Name != "" {
+		h.fail(d.CheckName())
+		h.AddText(HeaderDelayName, d.Name)
+	}
+	if !d.ExpiresAt.IsZero() {
+		h.AddTime(HeaderDelayExpiresAt, d.ExpiresAt)
+	}
+	source := d.source(target)
+	if err := cmp.Or(CheckTopics(target, source), h.Err); err != nil {
+		return Outgoing{}, fmt.Errorf("delay a record: %w", err)
+	}
+	return Outgoing{Topic: source, Key: bytes.Clone(d.Key), Value: bytes.Clone(d.Value), Headers: h.Headers}, nil
+}
+
+// CancelRecord returns the record of kafka.DelayProducer.Cancel, to be partitioned with murmur2.
+func (d Delayed) CancelRecord(target string) (Outgoing, error) {
+	source := d.source(target)
+	if err := cmp.Or(CheckTopics(target, source), d.CheckName()); err != nil {
+		return Outgoing{}, fmt.Errorf("cancel a record: %w", err)
+	}
+	var h HeaderBuilder
+	h.AddText(HeaderDelayCancel, d.Name)
+	return Outgoing{Topic: source, Key: bytes.Clone(d.Key), Headers: h.Headers}, nil
+}
+
+func (d Delayed) source(target string) string { return cmp.Or(d.Source, target+"-delay") }
+
+// CheckName returns an error unless d has the Key and Name that a replacement or a cancel needs.
+func (d Delayed) CheckName() error {
+	switch {
+	case d.Name == "" || len(d.Name) > MaxName:
+		return fmt.Errorf("the record's name %.40q has %d bytes: use 1 to %d", d.Name, len(d.Name), MaxName)
+	case d.Key == nil:
+		return fmt.Errorf("the name %q needs a key, so that a cancel reaches the record's partition: set Key", d.Name)
+	}
+	return nil
+}
+
+// CheckTopics returns an error for the first name that Kafka does not allow for a topic.
+func CheckTopics(topics ...string) error {
+	for _, topic := range topics {
+		if !ValidTopic(topic) {
+			return fmt.Errorf("the topic %q is not valid: use 1 to 249 letters, digits, '.', '_' and '-'", topic)
+		}
+	}
+	return nil
+}
+
+// The headers that define a schedule. Its runs do not have them.
+const (
+	HeaderScheduleCron   = "schedule-cron"
+	HeaderScheduleEvery  = "schedule-every"
+	HeaderScheduleZone   = "schedule-zone"
+	HeaderScheduleStart  = "schedule-start"
+	HeaderScheduleEnd    = "schedule-end"
+	HeaderScheduleMissed = "schedule-missed"
+	HeaderScheduleJitter = "schedule-jitter"
+	HeaderSchedulePaused = "schedule-paused"
+)
+
+// The headers that a run gets.
+const (
+	HeaderScheduleTime    = "schedule-time"
+	HeaderScheduleSkipped = "schedule-skipped"
+)
+
+// ScheduleTime returns the time for which a schedule's run was scheduled, in UTC and without jitter. It is the same in the run's
+// duplicates and retries, so it identifies the run together with the key. It returns false if rec is not a run.
+func ScheduleTime(rec *Record) (time.Time, bool) {
+	ms, err := strconv.ParseInt(string(Find(rec.Headers, HeaderScheduleTime)), 10, 64)
+	if err != nil || ms <= 0 {
+		return time.Time{}, false
+	}
+	return time.UnixMilli(ms).UTC(), true
+}

@@ -1,7 +1,9 @@
 package delay
 
 import (
+	"encoding/hex"
 	"strconv"
+	"strings"
 
 	"delay-scheduler/delay/internal/dialect"
 )
@@ -99,3 +101,45 @@ func (h hash64) number(n int64) hash64 {
 	var b [20]byte
 	return h.bytes(strconv.AppendInt(b[:0], n, 10))
 }
+
+// headerScheduleTime is a run's scheduled time.
+const headerScheduleTime = "schedule-time"
+
+// DeliveryID returns the id on which a consumer can deduplicate what the scheduler repeats after a crash, or "" if the scheduler
+// did not deliver the record. It is the delay-id, except for a run of a schedule. A repeated run has another delay-id, so its id
+// is run/TIME/KEY, from the header schedule-time and the key in hexadecimal.
+func DeliveryID(rec *Record) string {
+	if at := Find(rec.Headers, headerScheduleTime); len(at) > 0 && len(rec.Key) > 0 {
+		return "run/" + string(at) + "/" + hex.EncodeToString(rec.Key)
+	}
+	return string(Find(rec.Headers, HeaderDelayID))
+}
+
+// OriginalTimestamp returns the timestamp that a record had at its first delivery, in epoch ms. A retry or a replay has a new
+// one in rec.Timestamp. readFrom is the topic that rec was read from.
+//
+// For a retry without an original-timestamp header, the result is the time of its first failure, which is the closest known.
+func OriginalTimestamp(rec *Record, readFrom string) int64 {
+	if !hasReturned(rec, readFrom) {
+		return rec.Timestamp
+	}
+	if at, kind := readInteger(Find(rec.Headers, HeaderOriginalTimestamp)); kind == whole && at > 0 {
+		return at
+	}
+	if at, kind, ref := readTime(HeaderFirstFailureTime, Find(rec.Headers, HeaderFirstFailureTime)); ref == nil && kind == whole {
+		return at
+	}
+	return rec.Timestamp
+}
+
+// hasReturned tells a retry or a replay from a new record, which may have copied the headers of one.
+func hasReturned(rec *Record, readFrom string) bool {
+	if strings.HasSuffix(readFrom, redeliverySuffix) {
+		return true
+	}
+	// A retry with target-group would have come through the redelivery topic.
+	routed := Find(rec.Headers, HeaderTargetGroup) != nil && !isCopiedDeadLetter(rec.Headers)
+	return !routed && string(Find(rec.Headers, HeaderOriginalTopic)) == readFrom
+}
+
+func isOriginalTimestamp(key []byte) bool { return string(key) == HeaderOriginalTimestamp }

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
+	"strings"
+	"time"
 )
 
 // Integers is the encoding of binary numbers in a source's headers.
@@ -244,3 +246,201 @@ func (n *numbers) unreadableWhy(v []byte) string {
 }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
+
+// StrictFrom makes a parser with AutoOrder refuse an ambiguous delay only in a record that was first written at or after the
+// offset. An earlier one was accepted as big-endian, and stays so. A new parser is strict from 0. It returns the previous offset.
+func (p *Parser) StrictFrom(offset int64) (previous int64) {
+	previous = p.strictFrom
+	p.strictFrom = offset
+	return previous
+}
+
+// Ambiguous reports whether rec has a delay-ms that the parser will not use, because it may have either byte order.
+func (p *Parser) Ambiguous(rec *Record) bool {
+	if p.rules.Integers != AutoOrder || !hasTwoReadings(Find(rec.Headers, HeaderDelayMS)) {
+		return false
+	}
+	return max(FirstOffset(rec), 0) >= p.strictFrom // A record that is not written yet has a negative offset.
+}
+
+// hasTwoReadings reports whether v is a binary delay that is plausible in both byte orders. Eight bytes never are, because one
+// reading is far above any max_delay.
+func hasTwoReadings(v []byte) bool {
+	if len(v) != 4 {
+		return false
+	}
+	n := numbers{order: BigEndian}
+	big, _ := n.integer(v)
+	little, _ := LittleEndian.read(v)
+	bothPositive := n.binary && big > 0 && little > 0
+	onlyBigIsSeconds := big%1000 == 0 && little%1000 != 0
+	return bothPositive && big != little && !onlyBigIsSeconds
+}
+
+// checkByteOrder refuses an otherwise valid record whose due time rests on an ambiguous delay. It comes last, so that any other
+// refusal has the same text in every release.
+func (p *Parser) checkByteOrder(rec *Record) *Refusal {
+	if p.numbers.Absolute || !p.Ambiguous(rec) {
+		return nil
+	}
+	p.numbers.Swapped = "" // The value is not used, so the refusal is the only report.
+	v := Find(rec.Headers, HeaderDelayMS)
+	big, _ := BigEndian.read(v)
+	little, _ := LittleEndian.read(v)
+	return malformedHere(HeaderDelayMS + " is " + decimal(big) + " as big-endian and " + decimal(little) +
+		" as little-endian: send text, or set sources[].integers to big-endian (Java, Go) or little-endian (.NET)")
+}
+
+// leastTime is the earliest valid absolute time, in epoch ms (September 2001). A smaller value is
+// probably in seconds.
+const leastTime = 1_000_000_000_000
+
+const (
+	dateLayout = "2006-01-02"
+	maxDate    = 80 // bytes
+)
+
+// clockLayouts and zoneLayouts are combined to parse RFC 3339 times and the ISO 8601 forms that Java and Python print.
+var (
+	clockLayouts = [...]string{dateLayout + "T15:04:05", dateLayout + "T15:04"}
+	zoneLayouts  = [...]string{"Z07:00", "Z0700", "Z07"}
+)
+
+// readTime parses a time header. It guesses the byte order of a binary value, so do not use it for due times.
+func readTime(name string, v []byte) (int64, integerKind, *Refusal) {
+	return (&numbers{order: eitherOrder}).time(name, v)
+}
+
+// time parses a header in epoch ms or RFC 3339. For a number too large for int64 it returns the kind overflow and no Refusal.
+func (n *numbers) time(name string, v []byte) (int64, integerKind, *Refusal) {
+	at, kind := n.read(name, v)
+	if kind != unreadable {
+		return at, kind, checkTime(name, at, kind)
+	}
+	text := n.unpadded(v)
+	if n.released || len(text) < len(dateLayout) || len(text) > maxDate || text[4] != '-' {
+		return 0, kind, malformed(name + " " + show(v) + n.unreadableWhy(v))
+	}
+	at, why := readDate(string(text))
+	if why != "" {
+		return 0, kind, malformed(name + " " + show(v) + why)
+	}
+	n.Reread = true
+	return at, whole, nil
+}
+
+// readDate parses an RFC 3339 time to epoch ms, rounded up. For invalid text, the second result explains the problem.
+func readDate(text string) (at int64, why string) {
+	// Java's ZonedDateTime appends a zone name such as [Europe/Berlin]. Ignore the name: the UTC offset is enough.
+	if i := strings.IndexByte(text, '['); i > 0 && strings.HasSuffix(text, "]") {
+		text = text[:i]
+	}
+	text = strings.ToUpper(strings.Replace(text, " ", "T", 1))
+	const noZone = " has no time zone: add Z or an offset such as +01:00, or send epoch milliseconds"
+	for _, clock := range clockLayouts {
+		for _, zone := range zoneLayouts {
+			t, err := time.Parse(clock+zone, text)
+			if err != nil {
+				continue
+			}
+			at = t.Add(time.Millisecond - 1).UnixMilli()
+			if at < leastTime {
+				return 0, " is before September 2001: the producer may not have set it"
+			}
+			return at, ""
+		}
+		if _, err := time.Parse(clock, text); err == nil {
+			return 0, noZone
+		}
+	}
+	if _, err := time.Parse(dateLayout, text); err == nil {
+		return 0, " has no time of day and no time zone: write it like " + text + "T09:00:00Z"
+	}
+	return 0, " is neither epoch milliseconds nor a valid RFC 3339 time such as 2026-12-24T09:00:00Z"
+}
+
+func checkTime(name string, n int64, kind integerKind) *Refusal {
+	switch {
+	case kind == whole && n < 0:
+		return malformed(name + " " + decimal(n) + " is negative")
+	case kind == whole && n < leastTime:
+		return malformed(name + " " + decimal(n) + " is below 10^12: expected are epoch milliseconds, not seconds")
+	}
+	return nil
+}
+
+// maxLoose limits both the length and the exponent of a number that readLoose accepts.
+const maxLoose = 40
+
+// readLoose parses a number in floating-point notation, such as +500, 500.0 or 1.79E12. It rounds a
+// fraction up, so that no record is sent early.
+func readLoose(v []byte) (int64, integerKind) {
+	if len(v) > maxLoose || ambiguous(v) {
+		return 0, unreadable
+	}
+	v = bytes.TrimPrefix(v, []byte("+"))
+	shift := 0
+	if i := bytes.IndexAny(v, "eE"); i >= 0 {
+		e, kind := readDecimal(bytes.TrimPrefix(v[i+1:], []byte("+")))
+		if kind != whole || e > maxLoose {
+			return 0, unreadable
+		}
+		v = v[:i]
+		shift = int(e)
+	}
+	integer, fraction, point := bytes.Cut(v, []byte("."))
+	if !allDigits(integer) || point && !allDigits(fraction) {
+		return 0, unreadable
+	}
+	var buf [2 * maxLoose]byte
+	digits := append(buf[:0], integer...)
+	moved := min(shift, len(fraction))
+	digits = append(digits, fraction[:moved]...)
+	for range shift - moved {
+		digits = append(digits, '0')
+	}
+	n, kind := readDecimal(digits)
+	if kind != whole || n == math.MaxInt64 {
+		return 0, unreadable
+	}
+	if len(bytes.Trim(fraction[moved:], "0")) > 0 {
+		n++
+	}
+	return n, whole
+}
+
+// ambiguous reports whether a delay in ms has a dot that the producer may have meant differently: 1.5 may mean
+// seconds, and 30.000 may mean thirty thousand.
+func ambiguous(v []byte) bool {
+	integer, fraction, _ := bytes.Cut(bytes.TrimPrefix(v, []byte("+")), []byte("."))
+	return len(integer) <= 3 && allDigits(integer) && allDigits(fraction) && (len(fraction) == 3 || len(bytes.Trim(fraction, "0")) > 0)
+}
+
+func allDigits(v []byte) bool {
+	_, kind := readDecimal(v)
+	return kind != unreadable
+}
+
+// nearMiss returns a hint for an error message if a header misspells one of names, as Delay_MS does delay-ms, or else "".
+func nearMiss(headers []Header, names ...string) string {
+	for _, h := range headers {
+		for _, name := range names {
+			if h.Value != nil && len(h.Key) <= 2*len(name) && bytes.Equal(letters(h.Key), letters([]byte(name))) {
+				return ": it has " + strconv.Quote(string(h.Key)) + ", but header names are exact: write " + name
+			}
+		}
+	}
+	return ""
+}
+
+// letters returns the ASCII letters of a name, in lower case.
+func letters(name []byte) []byte {
+	var out []byte
+	for _, c := range name {
+		c |= 'a' - 'A'
+		if 'a' <= c && c <= 'z' {
+			out = append(out, c)
+		}
+	}
+	return out
+}

@@ -488,3 +488,262 @@ func (r *Rules) MeantForUs(headers []Header) bool {
 	}
 	return ours
 }
+
+// readRetry parses the failure headers of a record on a retry source into q, or returns why they are invalid.
+func (p *Parser) readRetry(rec *Record, f *fields, q *Request) *Refusal {
+	if !f.native && !p.rules.AcceptBare {
+		if ref := checkBare(f.history); ref != nil {
+			return ref
+		}
+	}
+	if ref := checkPayload(f.history, rec); ref != nil {
+		return ref
+	}
+	if ref := p.readAttempt(f, q); ref != nil {
+		ref.FromRules = true
+		return ref
+	}
+	if ref := p.readFirstFailure(f, q); ref != nil {
+		ref.FromRules = true
+		return ref
+	}
+	if f.group != nil && !legalNameBytes(f.group.Value) {
+		return malformedHere(HeaderTargetGroup + " " + show(f.group.Value) + " cannot be part of a topic name")
+	}
+	return nil
+}
+
+// readAttempt sets q.Attempt to the scheduler's retry-attempt header plus one, or to the consumer's retry-count if that
+// is higher. The retry limit thus works both for consumers that only copy headers and for those that count failures.
+// A snooze repeats the attempt of its delivery, so nothing is added.
+func (p *Parser) readAttempt(f *fields, q *Request) *Refusal {
+	var failures, delivered int64
+	if t := f.history.Get(dialect.Failures); t != nil {
+		c, kind, ref := countAs(t, &p.numbers)
+		if ref != nil {
+			return ref
+		}
+		failures = saturated(c, kind) - t.Spec.Bias
+	}
+	if f.attempt != nil {
+		a, ref := p.numbers.saturated(HeaderRetryAttempt, f.attempt.Value)
+		if ref != nil {
+			return ref
+		}
+		delivered = a
+	}
+	n := max(failures, delivered+1)
+	if f.isSnooze() && !p.numbers.released {
+		q.Snoozed = true
+		if failures <= delivered { // The original reading counts one attempt more, and so may refuse the record.
+			n = delivered
+			p.numbers.Reread = true
+		}
+	}
+	q.Attempt = int32(min(n, math.MaxInt32))
+	switch {
+	case q.Snoozed && q.Attempt > 0 && f.excused != nil:
+		e := splitExcuses(f.excused)
+		q.Excused = readExcuses(f.excused, q.Attempt).n
+		q.Again = !e.snooze
+		q.Trial = q.Again && e.last == q.Attempt
+	case !q.Snoozed && q.Attempt > 1 && (f.excused != nil || delivered > 0):
+		e := readExcuses(f.excused, q.Attempt)
+		q.Excused = e.n
+		q.Again = !e.snooze
+		q.Trial = q.Again && e.last > 0
+	}
+	return nil
+}
+
+func (n *numbers) saturated(name string, v []byte) (int64, *Refusal) {
+	count, kind, ref := n.count(name, v)
+	if ref != nil {
+		return 0, ref
+	}
+	return saturated(count, kind), nil
+}
+
+// saturated caps a count at MaxInt32. A larger count exceeds every retry limit, so it need not be refused as malformed.
+func saturated(n int64, kind integerKind) int64 {
+	if kind == overflow {
+		return math.MaxInt32
+	}
+	return min(n, math.MaxInt32)
+}
+
+// readFirstFailure sets q.FirstFailure from the headers. It ignores an unreadable time, except in the original reading.
+func (p *Parser) readFirstFailure(f *fields, q *Request) *Refusal {
+	t := f.history.Get(dialect.FirstFailure)
+	if t == nil {
+		return nil
+	}
+	at, kind, ref := timeAs(t, &p.numbers)
+	switch {
+	case ref == nil && kind == whole:
+		q.FirstFailure = at
+	case p.numbers.released:
+		return malformed(t.Spec.Name + " " + show(t.Bytes) + " is no time")
+	default:
+		p.numbers.Reread = true
+	}
+	return nil
+}
+
+// inheritedAfter is how much older, in ms, a retry's timestamp may be than the failure time in its headers.
+// A larger gap is taken to mean that the consumer gave the retry the failed record's old timestamp.
+const inheritedAfter = 1000
+
+// countFromFailure makes a retry's delay count from its failure time, if the consumer reused the failed record's old
+// timestamp. A failure time more than max_delay after that timestamp is ignored.
+func (p *Parser) countFromFailure(rec *Record, f *fields, q *Request) {
+	if rec.AppendTime || p.numbers.released || f.history.Get(dialect.FirstFailure) == nil {
+		return
+	}
+	n := numbers{order: p.rules.Integers}
+	failed := q.FirstFailure
+	if last := &f.history.LastFailure; !bytes.Equal(last.Bytes, f.history.Get(dialect.FirstFailure).Bytes) {
+		if at, kind, ref := timeAs(last, &n); ref == nil && kind == whole {
+			failed = max(failed, at)
+		}
+	}
+	if ahead := failed - rec.Timestamp; ahead > inheritedAfter && ahead <= p.maxDelay {
+		q.Base = failed
+		q.FromRules = true
+		p.numbers.Reread = true
+		p.numbers.FromFailure = true
+	}
+}
+
+// readForeignDue sets the due time from another framework's header. Only retry sources read such headers.
+func (p *Parser) readForeignDue(t *dialect.Value, q *Request) *Refusal {
+	due, kind, ref := timeAs(t, &p.numbers)
+	if ref != nil {
+		ref.FromRules = true
+		return ref
+	}
+	q.FromRules = true
+	return p.at(t.Spec.Name, t.Bytes, due, kind, q)
+}
+
+// Findings are diagnostics about the last record that a Parser read.
+type Findings struct {
+	// Reread is set if the original reading may parse the record differently. See Parser.Released.
+	Reread bool
+	// Swapped is the name of a header that was read as big-endian but looks little-endian, or "" if there is
+	// none. LittleEndian is that header's value, read as little-endian.
+	Swapped      string
+	LittleEndian int64
+	// Absolute is set if a header gave the due time as a point in time rather than as a delay. FromFailure is
+	// set if the delay counts from a header with the time of failure rather than from the record's timestamp.
+	Absolute, FromFailure bool
+}
+
+// SwappedHint returns a message that names the byte-swapped header and the fix.
+func (f Findings) SwappedHint() string {
+	return f.Swapped + " looks byte-swapped: as little-endian it is " + decimal(f.LittleEndian) +
+		"; set sources[].integers to little-endian, or send text"
+}
+
+// Last returns diagnostics about the record that was last passed to Parse.
+func (p *Parser) Last() Findings { return p.numbers.Findings }
+
+// Released returns a parser with the original reading of headers. A commit without the mark of
+// offset.Tracker.MarkReread describes due times and targets by that reading. It accepts only plain digits or binary as numbers,
+// and it ignores failure times, snoozes and Kafka Streams headers.
+func (p *Parser) Released() *Parser {
+	if p.released == nil {
+		p.released = NewParser(p.topic, p.rules)
+		p.released.numbers.released = true
+		p.released.nullsFrom = allOffsets
+		p.released.strictFrom = allOffsets
+	}
+	return p.released
+}
+
+// A header with a null value counts as absent, so an earlier header of the same name applies. But a commit says from which
+// offset that holds (see offset.Readings). Its writer read the nulls below that offset as empty values, and the commit is right
+// only if those records are still parsed that way.
+
+// HasNull reports whether a header that the scheduler reads is null, so that KeepNullsBelow can change its meaning.
+func HasNull(headers []Header) bool {
+	for i := range headers {
+		if headers[i].Value == nil && isRead(headers[i:i+1]) {
+			return true
+		}
+	}
+	return false
+}
+
+func isRead(header []Header) bool {
+	var f fields
+	f.collect(header, true)
+	return f != fields{} || dialect.Lookup(header[0].Key) != nil
+}
+
+// KeepNullsBelow makes the parser treat a null header as an empty value instead of ignoring it.
+// This applies to records below the given offset, and to later copies of them (see Copy).
+func (p *Parser) KeepNullsBelow(offset int64) { p.nullsFrom = offset }
+
+// KeepsNulls reports whether the parser treats rec's null headers as empty values instead of ignoring them.
+func (p *Parser) KeepsNulls(rec *Record) bool { return keepsNulls(rec, p.nullsFrom) }
+
+// EffectOf returns how rec replaces or cancels earlier records. Unlike the package-level EffectOf, it
+// treats null headers as empty values in records below the offset given to KeepNullsBelow.
+func (p *Parser) EffectOf(rec *Record) Effect { return EffectKeepingNulls(rec, p.nullsFrom) }
+
+// EffectKeepingNulls is like EffectOf, but treats null headers as empty values.
+// It does so only if rec was first written below the given offset.
+func EffectKeepingNulls(rec *Record, below int64) Effect {
+	return effectOf(rec, keepsNulls(rec, below))
+}
+
+// allOffsets is the argument of KeepNullsBelow that makes the parser treat null headers as empty values in every record.
+const allOffsets = math.MaxInt64
+
+func keepsNulls(rec *Record, below int64) bool {
+	return below > 0 && HasNull(rec.Headers) && FirstOffset(rec) < below
+}
+
+// FirstOffset returns the offset at which the producer wrote a record. It is lower than rec.Offset only if
+// rec is a later copy, with a delay-carry header.
+func FirstOffset(rec *Record) int64 {
+	if c, ok := copyIn(rec); ok {
+		return min(c.First, rec.Offset)
+	}
+	return rec.Offset
+}
+
+const (
+	// maxDeferred is the default max_delay. A record that a lower one refuses may wait this long.
+	maxDeferred = 90 * 24 * time.Hour
+	// whenDuePrefix begins the detail of a refusal that was deferred to the due time. Replays read it, so it must not change.
+	whenDuePrefix = "when due: "
+)
+
+// Lenient returns a parser without the target rules, and with a max_delay of at least 90 days. It gives the due time and target
+// of a record that was accepted under earlier rules. Nothing may be forwarded on its result alone.
+func (p *Parser) Lenient() *Parser {
+	if p.lenient == nil {
+		rules := *p.rules
+		rules.Allow = nil
+		rules.Deny = nil
+		rules.IsSource = nil
+		rules.MaxDelay = max(rules.MaxDelay, maxDeferred)
+		p.lenient = NewParser(p.topic, &rules)
+	}
+	p.lenient.nullsFrom = p.nullsFrom
+	p.lenient.strictFrom = p.strictFrom
+	return p.lenient
+}
+
+// Deferrable reports whether a target rule or max_delay can give this reason.
+func (r Reason) Deferrable() bool {
+	return r == ReasonTargetRefused || r == ReasonLoop || r == ReasonDelayOutOfRange
+}
+
+// WhenDue returns the refusal for a record that is dead-lettered at its due time instead of on reading.
+func (r Refusal) WhenDue() *Refusal {
+	r.Detail = whenDuePrefix + WithoutHint(r.Detail) // The rules have changed, so the producer is not the likely cause.
+	return &r
+}

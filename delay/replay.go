@@ -1,10 +1,14 @@
 package delay
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"delay-scheduler/delay/internal/dialect"
@@ -137,4 +141,125 @@ func (h *history) checkReplayable(rec *Record) error {
 		return fmt.Errorf("%w: %s", errNoRecord, ref.Detail)
 	}
 	return nil
+}
+
+// Origin returns where the record was originally produced (see Letter.Born).
+func (e *Envelope) Origin() Position { return e.history.originPosition() }
+
+// Previous returns where the record was before the dead-letter topic (see Letter.Previous).
+func (e *Envelope) Previous() Position { return e.history.previous() }
+
+// FailedGroup returns the consumer group that failed on the record, from the headers of any framework, or "".
+func (e *Envelope) FailedGroup() string { return string(e.history.Values[dialect.Group].Bytes) }
+
+// CompareReplays orders records that Replay.Make has built. It returns 0 if they have the same topic, key, value, replay
+// count and headers, apart from the headers that describe a failure or name the dead letter. Null differs from empty.
+func CompareReplays(a, b *Outgoing) int {
+	c := cmp.Or(cmp.Compare(a.Topic, b.Topic), compareNullable(a.Key, b.Key), compareNullable(a.Value, b.Value))
+	x := fromCompared(a.Headers)
+	y := fromCompared(b.Headers)
+	for c == 0 && min(len(x), len(y)) > 0 {
+		c = cmp.Or(bytes.Compare(x[0].Key, y[0].Key), compareNullable(x[0].Value, y[0].Value))
+		x = fromCompared(x[1:])
+		y = fromCompared(y[1:])
+	}
+	return cmp.Or(c, cmp.Compare(len(x), len(y)))
+}
+
+// fromCompared drops the leading headers that CompareReplays ignores.
+func fromCompared(headers []Header) []Header {
+	for i := range headers {
+		if isOriginalTimestamp(headers[i].Key) {
+			continue
+		}
+		if t := dialect.Lookup(headers[i].Key); t == nil || t.Field == dialect.ReplayCount {
+			return headers[i:]
+		}
+	}
+	return nil
+}
+
+func compareNullable(a, b []byte) int {
+	switch {
+	case a == nil && b != nil:
+		return -1
+	case a != nil && b == nil:
+		return 1
+	}
+	return bytes.Compare(a, b)
+}
+
+var keyReplayDue = []byte(HeaderDeliverAt)
+
+// FailedOnSending reports whether a dead letter's reason and detail say that the brokers rejected the record, or that the rules
+// refused it when it was to be sent. The scheduler sends only due records, so such a record has served its delay.
+func FailedOnSending(reason Reason, detail string) bool {
+	if reason.Deferrable() && strings.HasPrefix(detail, whenDuePrefix) {
+		return true
+	}
+	switch reason {
+	case ReasonUnknownTopic, ReasonNotAuthorized, ReasonRecordTooLarge:
+		return true
+	case ReasonTargetRefused:
+		// The target rules give this reason too, on reading. Only the brokers' answer follows the name after a colon.
+		rest, named := strings.CutPrefix(detail, HeaderTargetTopic+` "`)
+		_, rest, _ = strings.Cut(rest, `"`)
+		return named && strings.HasPrefix(rest, ": ")
+	}
+	return false
+}
+
+// DueAtOnce reports whether the replay returns a dead letter to its source without the delay, which it has served.
+func (r Replay) DueAtOnce(e *Envelope) bool { return r.dueAtOnce(e.rec, &e.history) }
+
+func (r *Replay) dueAtOnce(rec *Record, h *history) bool {
+	if r.Retry || !ValidTopic(string(Find(rec.Headers, HeaderTargetTopic))) {
+		return false
+	}
+	toSource := h.returnsToSource() && h.originPosition().Topic == r.To
+	return toSource && FailedOnSending(h.reason(), string(Find(rec.Headers, HeaderDLQDetail)))
+}
+
+// makeDue replaces the scheduling headers of a replayed record by ones that make it due now. They take precedence over
+// the source's own delay. rec is the dead letter.
+func (r *Replay) makeDue(rec *Record, headers []Header) []Header {
+	headers = withoutHeaders(headers, HeaderDelayMS, HeaderNextRetryTime, HeaderDeliverAt)
+	if Find(headers, HeaderTargetTopic) == nil {
+		headers = append(headers, Header{Key: []byte(HeaderTargetTopic), Value: Find(rec.Headers, HeaderTargetTopic)})
+	}
+	now := Header{Key: keyReplayDue, Value: strconv.AppendInt(nil, r.At, 10)}
+	noDelay := Header{Key: keyDelayMS, Value: []byte("0")}
+	// A source with base: origin-time counts both delay-ms and max_delay from that header. There, a delay of 0 can exceed
+	// max_lateness, and the current time can exceed max_delay.
+	switch origin := Find(headers, HeaderOriginTime); {
+	case origin == nil:
+		return append(headers, now)
+	case r.Source == nil || !r.Source.OriginTime:
+		return append(headers, noDelay)
+	case r.withinMaxDelay(origin):
+		return append(headers, now)
+	case r.Source.MaxLateness == 0:
+		return append(headers, noDelay)
+	}
+	return append(withoutHeaders(headers, HeaderOriginTime), now)
+}
+
+func (r *Replay) withinMaxDelay(originTime []byte) bool {
+	n := numbers{order: r.Source.Integers}
+	at, _, ref := n.time(HeaderOriginTime, originTime)
+	return ref == nil && r.At-at <= r.Source.MaxDelay.Milliseconds()
+}
+
+func withoutHeaders(headers []Header, names ...string) []Header {
+	return slices.DeleteFunc(headers, func(h Header) bool { return slices.Contains(names, string(h.Key)) })
+}
+
+// RenewDue moves the due time of a record that Replay.Make has made due at once to now, in epoch ms. Otherwise the time that
+// the record waits for a rate limit would count against max_lateness.
+func RenewDue(out *Outgoing, now int64) {
+	for i := range out.Headers {
+		if bytes.Equal(out.Headers[i].Key, keyReplayDue) {
+			out.Headers[i].Value = strconv.AppendInt(nil, now, 10)
+		}
+	}
 }
