@@ -15,8 +15,7 @@
 //   - prober parks failing lanes, probes them and lets them send again.
 //   - dlqQueues holds the records that wait for a dead-letter topic.
 //
-// A record goes from Port.Send through admission.go to the Producer, and its result comes back through
-// forwarder.go.
+// A record goes from Port.Send through admission.go to the Producer, and its result comes back through forwarder.go.
 //
 // A retry record whose headers disagree about its original topic goes to the DLQ. The caller still passes it to Send for its
 // target at its due time, because commits track the record by that target and due time. The Port then diverts it to the DLQ.
