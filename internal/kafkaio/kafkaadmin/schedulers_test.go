@@ -17,11 +17,12 @@ import (
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/offset/evidence"
+	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/internal/testing/testkafka"
 )
 
 func metadataWithFingerprint(fingerprint uint64) string {
-	return offset.New(offset.Options{Fingerprint: fingerprint}).Encode(4096).Metadata
+	return testcommit.Empty(offset.Options{Fingerprint: fingerprint})
 }
 
 // commitAs commits partition 0 of a topic for each group, with that group's metadata.
