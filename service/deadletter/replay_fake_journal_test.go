@@ -295,12 +295,19 @@ func (p *journalClient) Replay(_ context.Context, id string) (Replay, error) {
 // Package dlqservice tests what depends on the remaining methods, on the real store.
 
 func (*journalClient) Merging(context.Context, string, int64, Log, int64, int64) error { return nil }
-func (*journalClient) Wrote(context.Context, string, Log, []Run) error                 { return nil }
-func (*journalClient) Edited(context.Context, string, Log, []EditedRecord) error       { return nil }
-func (*journalClient) Recovery(context.Context, string) (Recovery, error)              { return Recovery{}, nil }
-func (*journalClient) Reconciled(context.Context, string, int64, string, []Log) error  { return nil }
-func (*journalClient) SkipClosed(context.Context, string) error                        { return nil }
-func (*journalClient) Inherited(context.Context, string) (Inherited, error)            { return Inherited{}, nil }
+
+func (*journalClient) Wrote(context.Context, string, Log, []Run) error { return nil }
+
+func (*journalClient) Edited(context.Context, string, Log, []EditedRecord) error { return nil }
+
+func (*journalClient) Recovery(context.Context, string) (Recovery, error) { return Recovery{}, nil }
+
+func (*journalClient) Reconciled(context.Context, string, int64, string, []Log) error { return nil }
+
+func (*journalClient) SkipClosed(context.Context, string) error { return nil }
+
+func (*journalClient) Inherited(context.Context, string) (Inherited, error) { return Inherited{}, nil }
+
 func (*journalClient) CheckProgress(context.Context, string, map[string][]Checkpoint) error {
 	return nil
 }
