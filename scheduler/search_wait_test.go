@@ -131,6 +131,59 @@ func TestShortWaitForTheSearchKeepsDueOrder(t *testing.T) {
 	})
 }
 
+// readOn plays a search that reads a backlog for some time.
+func (w *harness) readOn(d time.Duration) {
+	for range d / (setAsideAfter / 2) {
+		w.s.SearchReadsOn()
+		w.after(setAsideAfter / 2)
+	}
+}
+
+func TestSearchThatReadsOnKeepsDueOrder(t *testing.T) {
+	for name, end := range map[string]func(w *harness){
+		"until it ends":       func(w *harness) { w.search() },
+		"until time runs out": func(w *harness) { w.readOn(maxSearchWait) },
+	} {
+		withHarness(t, func(t *testing.T, w *harness) {
+			w.searching()
+			want := []int64{w.topic.addNamed("remind", "a", time.Second), w.topic.add("a", 2*time.Second)}
+			w.after(time.Minute)
+			w.start()
+			w.readOn(10 * time.Second)
+			end(w)
+			w.after(time.Second)
+			require.Equal(t, want, w.offsets(), name)
+		})
+	}
+}
+
+func TestUnnamedRecordsPassOnceTheSearchStopsReadingOn(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.searching()
+		w.topic.addNamed("remind", "a", time.Second)
+		unnamed := w.topic.add("a", 2*time.Second)
+		w.after(time.Minute)
+		w.start()
+		w.readOn(5 * time.Second)
+		require.Empty(t, w.offsets())
+		w.after(setAsideAfter)
+		require.Equal(t, []int64{unnamed}, w.offsets())
+	})
+}
+
+func TestUnnamedRecordDoesNotExpireWhileTheSearchReadsOn(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.searching()
+		w.in2003()
+		w.topic.addNamed("no expiry", "a", time.Second)
+		unnamed := w.topic.addExpiring(2*time.Second, time.Minute+8*time.Second)
+		w.after(time.Minute)
+		w.start()
+		w.readOn(10 * time.Second)
+		require.Equal(t, []int64{unnamed}, w.sentTo("a"))
+	})
+}
+
 func TestOnlyALongStopMakesBarelyOverdueRecordWait(t *testing.T) {
 	for stop, waits := range map[time.Duration]bool{4 * time.Second: false, 6 * time.Second: true} {
 		withHarness(t, func(t *testing.T, w *harness) {

@@ -33,6 +33,7 @@ const (
 // namedRecords is the part of the scheduler that the missedMonitor uses.
 type namedRecords interface {
 	SurveyNames(yield func(scheduler.NameSurvey) bool)
+	SearchReadsOn()
 	Holders(ctx context.Context, topic string, partition int32, names []scheduler.KeyedName) []int64
 	CancelHolders(ctx context.Context, topic string, partition int32, holders map[int64]scheduler.KeyedName, change []byte) error
 }
@@ -89,6 +90,7 @@ type watchedTopic struct {
 	following bool
 	strayed   bool // it is followed because of strays, and that was logged
 	behind    bool // the last poll ran out of time while following
+	failed    bool // a partition could not be read since the last complete pass
 	tails     map[int32]tail
 	newest    int64      // the newest timestamp of the requests that were read
 	sent      []*suspect // those whose records may have been sent

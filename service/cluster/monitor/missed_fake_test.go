@@ -35,9 +35,10 @@ type fakeSource struct {
 	pending    map[string]int64  // the offsets in partition 0, by name
 	unsurveyed decide.Placements // see NameSurvey.Read
 	search     offset.CancelSearch
-	surveyed   bool          // see NameSurvey.First
-	openAt     map[int32]int // the first offsets of open transactions
-	clockAhead time.Duration // of the brokers'
+	surveyed   bool           // see NameSurvey.First
+	offline    map[int32]bool // the partitions that cannot be read
+	openAt     map[int32]int  // the first offsets of open transactions
+	clockAhead time.Duration  // of the brokers'
 	waiting    bool
 	leftAtEnd  int // the records that were pending when the wait ended
 
@@ -51,6 +52,7 @@ type fakeSource struct {
 	asked                    []int32 // the partition of each search request
 	largestLookup            int
 	searches                 int // the calls of Searched
+	readsOn                  int // the calls of SearchReadsOn
 }
 
 func withWritableSource(t *testing.T, partitions int, test func(*testing.T, *fakeSource, func() string)) {
@@ -199,6 +201,8 @@ func (f *fakeSource) SurveyNames(yield func(scheduler.NameSurvey) bool) {
 	})
 }
 
+func (f *fakeSource) SearchReadsOn() { f.do(func() { f.readsOn++ }) }
+
 func (f *fakeSource) Holders(_ context.Context, _ string, _ int32, names []scheduler.KeyedName) (offsets []int64) {
 	f.do(func() {
 		f.largestLookup = max(f.largestLookup, len(names))
@@ -277,7 +281,7 @@ func (f *fakeSource) read(ctx context.Context, _ string, partition int32, ranges
 	var log []delay.Record
 	var failing bool
 	var perRecord time.Duration
-	f.do(func() { log, failing, perRecord = f.logs[partition], f.failing, f.perRecord })
+	f.do(func() { log, failing, perRecord = f.logs[partition], f.failing || f.offline[partition], f.perRecord })
 	if failing {
 		return errors.New("no leader")
 	}
@@ -296,6 +300,8 @@ func (f *fakeSource) read(ctx context.Context, _ string, partition int32, ranges
 }
 
 func (*fakeScheduler) SurveyNames(func(scheduler.NameSurvey) bool) {}
+
+func (*fakeScheduler) SearchReadsOn() {}
 
 func (*fakeScheduler) Holders(context.Context, string, int32, []scheduler.KeyedName) []int64 {
 	return nil

@@ -56,6 +56,32 @@ func TestNewOwnerReadsOnFromTheLastSearchAndThenSamples(t *testing.T) {
 	})
 }
 
+func TestSearchSaysThatItReadsOnUnlessItIsObstructed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		outage  func(f *fakeSource)
+		readsOn bool
+	}{
+		"only a backlog":       {func(*fakeSource) {}, true},
+		"a stray":              {func(f *fakeSource) { f.write(2, cancelHeader, keyIn(0, 3, 0), "other") }, false},
+		"an offline partition": {func(f *fakeSource) { f.do(func() { f.offline = map[int32]bool{0: true} }) }, false},
+	} {
+		withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
+			f.write(0, nameHeader, keyIn(0, 3, 0), "n")
+			detail()
+			f.restart(func() {
+				f.fill(0, cancelHeader, 1)
+				f.fill(1, cancelHeader, 4000)
+				f.do(func() { f.perRecord = 5 * time.Millisecond })
+				tc.outage(f)
+			})
+			<-time.After(10 * time.Second)
+			f.do(func() { f.readsOn = 0 })
+			require.Positive(t, f.readDuring(func() { <-time.After(500 * time.Millisecond) }), name)
+			f.do(func() { require.Equal(t, tc.readsOn, f.readsOn > 0, name) })
+		})
+	}
+}
+
 func TestStrayThatANewOwnerReadsSendsItBackBeforeTheWaitEnds(t *testing.T) {
 	withWritableSource(t, 3, func(t *testing.T, f *fakeSource, detail func() string) {
 		f.write(0, nameHeader, keyIn(0, 3, 0), "overlooked")
