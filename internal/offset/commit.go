@@ -44,7 +44,8 @@ func (t *Tracker) markerLanes(from int64) (lanes []laneHorizon) {
 // its lane entries holds 19 bytes of this data:
 //
 //	version 1, flags 1, the writer's nonce 4,
-//	in convertingVersion: the unconverted offsets' start - the set's offset uvarint, their number uvarint and the link,
+//	in convertingVersion: the unconverted offsets' start - the set's offset uvarint, their number uvarint, the link, and
+//	the reading position - the set's offset uvarint, which may be 0 although a segment cannot be empty,
 //	lastDue: due varint, offset varint, unless it is noKey,
 //	unpredicted end, effects end, reread end: each - the set's offset, uvarint; an unused uvarint,
 //	if flagged: the real hold; reopened from uvarint and done until varint; the number of records uvarint and the link to the last;
@@ -90,6 +91,7 @@ func (s *Set) pointerSegment(holds bool) segment {
 	if u := x.unconverted; u != nil {
 		b[0] = convertingVersion
 		b = u.at.append(binary.AppendUvarint(binary.AppendUvarint(b, uint64(u.from-s.Offset)), uint64(u.to-u.from)))
+		b = binary.AppendUvarint(b, uint64(x.end-s.Offset))
 	}
 	var flags byte
 	if x.lastDue != noKey {
@@ -129,7 +131,7 @@ func (s *Set) pointerSegment(holds bool) segment {
 	}
 	b = x.search.append(b)
 	b[1] = flags
-	return segment{from: s.Offset, to: x.end, horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
+	return segment{from: s.Offset, to: max(x.end, s.Offset+1), horizon: noKey, pending: x.tail, lanes: lanesOf(b, s.Offset)}
 }
 
 // lanesOf packs arbitrary bytes into dummy lane entries, so that a commit can carry them in formats ds1 to ds3.
@@ -192,6 +194,7 @@ func (s *Set) readPointer(seg *segment) {
 	if b[0] == convertingVersion {
 		from := s.Offset + r.offset()
 		x.unconverted = &unconverted{span: span{from, from + r.offset()}, at: r.link()}
+		x.end = min(x.end, s.Offset+r.offset())
 	}
 	if flags&pointerLastDue != 0 {
 		x.lastDue = Key{Due: r.varint(), Offset: r.varint() + s.Offset}

@@ -88,3 +88,19 @@ func TestHoldThatBeginsDuringConversionKeepsItsRecordsPending(t *testing.T) {
 		require.False(t, next.Read(100, sentUntil, HeldLane, false))
 	}
 }
+
+func TestConversionCommitsWhileNoRecordThatWasReadIsPending(t *testing.T) {
+	tr, log := convertingWithoutRoom(), new(memoryLog)
+	for at := range int64(10) {
+		tr.Complete(at, sentUntil)
+	}
+	for range 2 { // The second owner commits before it has read anything.
+		e := commitExactly(t, tr, log, MinProgressLimit)
+		require.EqualValues(t, 10, e.Offset)
+		tr = New(Options{Start: e.Offset})
+		tr.Restore(load(t, e, log))
+	}
+	for at := int64(10); at < convertedEnd+10; at++ {
+		require.Equal(t, at >= convertedEnd || wasSent(at), tr.Read(at, sentUntil, laneA, false), "offset %d", at)
+	}
+}

@@ -180,7 +180,7 @@ func (w *world) commit(batch []flight) (_ commit, fits bool, _ error) {
 	limit := w.limits[w.r.IntN(len(w.limits))]
 	c.Encoded, fits = tryCommit(w.test, w.t, &w.progress, limit, offsets, w.now)
 	switch {
-	case !fits && limit >= MinProgressLimit && len(batch) == 0 && (w.t.Pending() > 0 || !w.t.Converting()):
+	case !fits && limit >= MinProgressLimit && len(batch) == 0:
 		return c, false, fmt.Errorf("no commit fits in %d characters", limit)
 	case !fits:
 		return c, false, nil

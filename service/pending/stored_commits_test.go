@@ -134,22 +134,26 @@ func TestScanReadsPredictedCommitThatHasMovedToProgressTopic(t *testing.T) {
 	const n = 3000
 	commit := connection.Committed{Metadata: predictedCommits(t)["half of 3000 sent"], Epoch: loopEpoch}
 	require.Greater(t, len(commit.Metadata), 512)
-	synctest.Test(t, func(t *testing.T) {
-		m := &loopModel{loopCluster: &loopCluster{source: modelSource, limit: 512}, t: t, r: rand.New(rand.NewPCG(1, 1))}
-		m.progress.latest = commit
-		m.sentWithin(time.Until(time.UnixMilli(modelBase)))
-		m.timer(15) // keeps the committed offset below the reading position
-		for range n - 1 {
-			m.timer(0)
-		}
+	for name, first := range map[string]int{"a record that was read is pending": 15, "none is": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := &loopModel{loopCluster: &loopCluster{source: modelSource, limit: 512}, t: t, r: rand.New(rand.NewPCG(1, 1))}
+				m.progress.latest = commit
+				m.sentWithin(time.Until(time.UnixMilli(modelBase)))
+				m.timer(first)
+				for range n - 1 {
+					m.timer(0)
+				}
 
-		require.True(t, m.convertBelow(n/10))
+				require.True(t, m.convertBelow(n/10))
 
-		info, err := offset.Inspect(m.progress.latest.Metadata)
-		require.NoError(t, err)
-		require.True(t, info.Progress.Converting)
-		free, _ := m.scan()
-		require.InDelta(t, n*9/10/2, len(free), n/20)
-		m.requireAgreement()
-	})
+				info, err := offset.Inspect(m.progress.latest.Metadata)
+				require.NoError(t, err)
+				require.True(t, info.Progress.Converting)
+				free, _ := m.scan()
+				require.InDelta(t, n*9/10/2, len(free), n/20)
+				m.requireAgreement()
+			})
+		})
+	}
 }
