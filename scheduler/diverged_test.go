@@ -149,3 +149,63 @@ func TestGroupThatOnlyDeadLetteredByOtherRulesHoldsNothing(t *testing.T) {
 		require.Equal(t, []int64{done, timer}, w.sentTo("a"))
 	})
 }
+
+// A dead letter of the other group widens the hold over an earlier record, which that group has sent after its last commit.
+func TestCopyDoesNotEscapeHoldThatARecordWidens(t *testing.T) {
+	for name, fetchSize := range map[string]int{"one fetch": 500, "a fetch for each record": 1} {
+		t.Run(name, func(t *testing.T) {
+			withHarness(t, func(t *testing.T, w *harness) {
+				w.topic.fetchSize = fetchSize
+				w.topic.add("c", time.Hour)
+				w.topic.add("b", 0)
+				original := w.topic.add("a", time.Minute)
+				ours := w.runWithout(w.limits())
+				w.topic.put(header("target-topic", "a"), header("delay-ms", "soon"))
+				theirs := w.runWithout(w.limits())
+				w.start()
+				w.after(time.Minute)
+				w.crash()
+				w.land(w.copyOf(original))
+
+				w.group.replace(ours, theirs.ofOtherGroup())
+				w.start()
+				w.after(5 * time.Second)
+
+				require.Equal(t, []int64{original}, w.sentTo("a"))
+				require.EqualValues(t, 2, w.held().Records)
+				require.True(t, w.decide(time.Now().UnixMilli()))
+				w.after(5 * time.Second)
+				w.crashAndRestart(2 * time.Hour)
+				w.once(4)
+			})
+		})
+	}
+}
+
+func TestRecordBeyondAFullIndexWidensHoldOverEarlierOneAndItsCopy(t *testing.T) {
+	slow(t)
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.topic.add("b", 0)
+		original := w.topic.add("a", time.Minute)
+		for range 20_000 {
+			w.topic.add("c", time.Hour)
+		}
+		ours := w.runWithout(w.limits())
+		w.topic.put(header("target-topic", "a"), header("delay-ms", "soon"))
+		theirs := w.runWithout(w.limits())
+		w.start()
+		w.after(time.Minute)
+		w.crash()
+		w.land(w.copyOf(original))
+		w.group.replace(ours, theirs.ofOtherGroup())
+		w.limit = small / 8
+		w.start()
+		w.after(5 * time.Second)
+		require.Positive(t, w.count(w.s.metrics.stalls))
+		w.after(2 * time.Hour)
+
+		require.Equal(t, []int64{original}, w.sentTo("a"))
+		require.Len(t, w.sentTo("dlq"), 1)
+		require.EqualValues(t, 2, w.held().Records)
+	})
+}
