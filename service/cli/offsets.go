@@ -92,7 +92,7 @@ func printOffsets(w io.Writer, cfg *config.Config, all []admin.PartitionOffsets,
 	for i := range all {
 		p := &all[i]
 		rows = append(rows, offsetsRow(p, now))
-		notes = append(notes, offsetsNotes(p, cfg.Commit.MetadataLimit)...)
+		notes = append(notes, offsetsNotes(p)...)
 	}
 	fmt.Fprintf(w, "group %s\n\n", cfg.Group.ID)
 	head := []string{"PARTITION", "COMMITTED", "LOG END", "LAG", "PENDING", "DONE ABOVE", "NEXT DUE", "PROGRESS", "METADATA"}
@@ -161,7 +161,7 @@ func metadataCell(p *admin.PartitionOffsets) string {
 }
 
 // offsetsNotes returns the notes about one partition that "scheduler offsets" prints below its table.
-func offsetsNotes(p *admin.PartitionOffsets, limit int) []string {
+func offsetsNotes(p *admin.PartitionOffsets) []string {
 	var out []string
 	name := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
 	if p.Problem != "" {
@@ -200,10 +200,6 @@ func offsetsNotes(p *admin.PartitionOffsets, limit int) []string {
 	}
 	if p.Skippable > 0 && p.Progress != pending.Exact { // With exact offsets, the DONE ABOVE column already shows the count.
 		out = append(out, fmt.Sprintf("%s: a restart skips %d of the %d offsets above the commit", name, p.Skippable, p.Lag))
-	}
-	if p.Problem == "" && p.Progress != pending.Exact && p.MetadataCharacters > limit*9/10 {
-		out = append(out, fmt.Sprintf("%s: the metadata is full (commit.metadata_limit %d): delivered records among the last %d offsets may be sent again after a restart",
-			name, limit, p.LogEnd-p.Known))
 	}
 	return out
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/config"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/internal/testing/testcommit"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
+	"delay-scheduler/service/pending"
 )
 
 // commit writes offsets and metadata for a group that has no members.
@@ -119,4 +121,13 @@ func TestOffsetsCommandSaysIfNoSourceTopicExists(t *testing.T) {
 	r := testcli.RequireOK(t, scheduler(t, "offsets", "show", "--brokers", broker(t, "orders")))
 
 	require.Contains(t, r.Stdout, "no topic matches a configured source")
+}
+
+// A commit during a conversion may use all its room, and drops nothing.
+func TestOffsetsShowDoesNotTakeALongCommitForAnIncompleteOne(t *testing.T) {
+	cfg := config.Default()
+	p := admin.PartitionOffsets{Topic: "orders-delay", Progress: pending.Predicted, MetadataCharacters: cfg.Commit.MetadataLimit}
+	var b strings.Builder
+	require.NoError(t, printOffsets(&b, cfg, []admin.PartitionOffsets{p}, time.Now()))
+	require.NotContains(t, b.String(), "sent again")
 }
