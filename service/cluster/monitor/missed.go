@@ -73,7 +73,9 @@ type watchedTopic struct {
 	count    int32   // the topic's partition count
 	assigned []int32 // this process's partitions, also those that are not in own because they are being rebuilt
 
-	resumesNow bool // a partition has begun to resume since the last poll
+	resumesNow  bool  // a partition has begun to resume since the last poll
+	awaitedFrom int64 // the oldest search from which a partition will resume once it is rebuilt, or math.MaxInt64
+	readFrom    int64 // while it is followed, the timestamp from which the tails have skipped nothing
 
 	requestedAt int64     // the latest time in a search request that was read
 	askedFor    int64     // the latest time in those that this process has written
@@ -224,9 +226,13 @@ func (t *watchedTopic) update(surveys []scheduler.NameSurvey, now time.Time) {
 	t.own = map[int32]*ownPartition{}
 	t.pending = decide.Placements{}
 	t.assigned = nil
+	t.awaitedFrom = math.MaxInt64
 	for _, s := range surveys {
 		t.assigned = append(t.assigned, s.Partition)
 		if !s.Ready {
+			if s.Search.Through != 0 {
+				t.awaitedFrom = min(t.awaitedFrom, s.Search.Through)
+			}
 			continue
 		}
 		p := before[s.Partition]
@@ -381,8 +387,10 @@ func (t *watchedTopic) hasStrays() bool {
 func (m *missedMonitor) judge(ctx context.Context, t *watchedTopic, s sample, bounds map[int32]kafkaadmin.Bounds) {
 	strays := t.hasStrays()
 	resuming := t.count > 1 && slices.ContainsFunc(t.named(), func(p *ownPartition) bool { return p.resuming })
-	follow := (strays || resuming) && m.mayRepair(ctx, t)
+	awaits := t.following && t.awaitedFrom != math.MaxInt64 // Samples would leave gaps, and cost each further partition a pass.
+	follow := (strays || resuming || awaits) && m.mayRepair(ctx, t)
 	if follow && !t.following {
+		t.readFrom = math.MaxInt64
 		for number, b := range bounds {
 			t.tails[number] = tail{next: b.Stable, poll: t.tails[number].poll}
 		}

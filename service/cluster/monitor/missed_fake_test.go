@@ -40,7 +40,8 @@ type fakeSource struct {
 	openAt     map[int32]int  // the first offsets of open transactions
 	clockAhead time.Duration  // of the brokers'
 	waiting    bool
-	leftAtEnd  int // the records that were pending when the wait ended
+	beside     []scheduler.NameSurvey // further own partitions
+	leftAtEnd  int                    // the records that were pending when the wait ended
 
 	lagging, revoked, failing, denied, createTime bool
 
@@ -198,6 +199,10 @@ func (f *fakeSource) SurveyNames(yield func(scheduler.NameSurvey) bool) {
 			})
 		}
 		yield(s)
+		for i, other := range f.beside {
+			yield(other)
+			f.beside[i].First = other.First && !other.Ready
+		}
 	})
 }
 

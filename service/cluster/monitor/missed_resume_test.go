@@ -8,7 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/offset"
+	"delay-scheduler/internal/offset/decide"
+	"delay-scheduler/scheduler"
 )
 
 func (f *fakeSource) stored() (search offset.CancelSearch) {
@@ -54,6 +57,52 @@ func TestNewOwnerReadsOnFromTheLastSearchAndThenSamples(t *testing.T) {
 		}))
 		f.do(func() { require.Zero(t, f.largestLookup, "a well-placed cancel needs no lookup") })
 	})
+}
+
+func TestPartitionsThatAreRebuiltOneAfterAnotherShareOnePass(t *testing.T) {
+	const partitions, missed = 4, 3000
+	for name, strays := range map[string]bool{"well placed": false, "the last has a misplaced record": true} {
+		withWritableSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
+			for p := range int32(partitions) {
+				f.fill(p, nameHeader, 1)
+			}
+			detail()
+			older := f.stored()
+			f.fill(1, cancelHeader, missed)
+			detail()
+			read := f.readDuring(func() {
+				f.restart(func() {
+					f.fill(1, cancelHeader, missed)
+					f.waiting = true
+					for p := int32(1); p < partitions; p++ {
+						f.beside = append(f.beside, scheduler.NameSurvey{Topic: "a-delay", Partition: p, Search: older, First: true})
+					}
+				})
+				for i := range partitions - 1 {
+					<-time.After(3 * time.Second)
+					searched := false
+					f.do(func() {
+						require.False(t, f.waiting, "a rebuilt partition does not wait for the others")
+						rec := f.logs[i+1][0]
+						if strays && i == partitions-2 {
+							rec.Key = []byte(keyIn(0, partitions, 0))
+						}
+						s := &f.beside[i]
+						s.Ready, s.At, s.Pending = true, time.Now().UnixMilli(), decide.PlacementOf(&rec)
+						s.Searched = func(offset.CancelSearch) { f.do(func() { searched = true }) }
+					})
+					wait.Signal(f.monitor.wake)
+					<-time.After(6 * time.Second)
+					f.do(func() { require.True(t, searched, name) })
+				}
+			})
+			passes := 1
+			if strays {
+				passes = 2
+			}
+			require.InDelta(t, passes*2*missed, read, missed/2, name)
+		})
+	}
 }
 
 func TestSearchSaysThatItReadsOnUnlessItIsObstructed(t *testing.T) {
