@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/kafkaio"
 )
@@ -22,7 +23,7 @@ const (
 	// noOverflow is letters.overflow while every dead letter has fit in the queue. It is above every offset.
 	noOverflow = math.MaxInt64
 	// letterBackoff is the time between attempts to write to a failing dead-letter topic. resolveTimeout limits the topic lookup
-	// in each attempt, during which no runs are written.
+	// in each attempt, during which no runs are written. It doubles while lookups take longer, up to letterBackoff.
 	letterBackoff  = 5 * time.Second
 	resolveTimeout = 500 * time.Millisecond
 )
@@ -45,6 +46,7 @@ type letters struct {
 	// queue is empty, the log is read again to find the records that were left out.
 	overflow int64
 	retryAt  time.Time
+	timeouts int // consecutive lookups that took too long
 	// refusedBefore lists the records that the partition's previous owner found over a limit. It is set only during
 	// the first read of the log.
 	refusedBefore *spec.Refusals
@@ -118,9 +120,15 @@ func (p *partition) runLetter(run *delay.Outgoing) delay.Outgoing {
 
 // resolveDeadLetters returns why the dead-letter topic cannot be written, or nil.
 func (p *partition) resolveDeadLetters(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, wait.Backoff(resolveTimeout, letterBackoff, p.letters.timeouts))
 	defer cancel()
-	if err := p.producer.Resolve(ctx, p.rules.DeadLetter(p.source)); err != nil {
+	err := p.producer.Resolve(ctx, p.rules.DeadLetter(p.source))
+	if err != nil && ctx.Err() != nil {
+		p.letters.timeouts++
+		return err
+	}
+	p.letters.timeouts = 0
+	if err != nil {
 		return err
 	}
 	return nil

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/cron/spec"
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testseed"
 )
 
@@ -91,5 +93,26 @@ func TestLoweredLimitDeadLettersStoppedScheduleOnce(t *testing.T) {
 		f.config.Schedules.MaxCount = 3
 		f.start()
 		f.awaitRun("third")
+	})
+}
+
+func TestDeadLetterIsWrittenAlthoughEveryLookupIsSlow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for a second attempt")
+	}
+	onFake(t, func(f *fixture, b *testkafka.FakeCluster) {
+		b.CreateTopic(f.name+"-schedule", 1, spec.TopicSettings())
+		b.CreateTopic(f.name+"-delay", 1, nil)
+		b.CreateTopic(f.name+"-dlq", 1, nil)
+		b.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			isDLQ := func(topic kmsg.MetadataRequestTopic) bool { return topic.Topic != nil && *topic.Topic == f.name+"-dlq" }
+			if slices.ContainsFunc(r.(*kmsg.MetadataRequest).Topics, isDLQ) {
+				b.SleepControl(func() { <-time.After(resolveTimeout * 3 / 2) })
+			}
+			return nil, nil, false
+		})
+		f.set(0, "invalid", "", "never")
+		f.start()
+		f.await("-dlq", keyIs("invalid"))
 	})
 }
