@@ -78,13 +78,15 @@ func (w *testEnv) commit(offset int64, metadata string) {
 	require.NoError(w.t, testkafka.Admin(w.t, w.broker).CommitAllOffsets(w.t.Context(), w.name, o))
 }
 
-// committed returns the group's committed offset for the delay topic.
+// committed returns the group's committed offset for the delay topic, which is -1 before the first commit.
 func (w *testEnv) committed() kadm.Offset {
 	w.t.Helper()
 	all, err := testkafka.Admin(w.t, w.broker).FetchOffsets(w.t.Context(), w.name)
 	require.NoError(w.t, err)
 	o, ok := all.Lookup(w.topic("delay"), 0)
-	require.True(w.t, ok)
+	if !ok {
+		return kadm.Offset{At: -1}
+	}
 	return o.Offset
 }
 

@@ -61,7 +61,7 @@ func newWorld(t *testing.T, err error, newGroup bool) *world {
 	go func() {
 		w.AwaitStart(t.Context(), newGroup)
 		w.set(func() { w.joined = true })
-		err := lookup.Run(t.Context(), memberSearch{w, w.Member}.Continue, func(error) {})
+		err := lookup.Run(t.Context(), w.wrap(w).Continue, func(error) {})
 		w.set(func() { w.sends = err == nil })
 	}()
 	synctest.Wait()
@@ -161,6 +161,20 @@ func TestStartWaitsBrieflyForACheckThatHangs(t *testing.T) {
 		w.require(state{joined: newGroup})
 		w.after(time.Second, errHangs)
 		w.require(healthy)
+	})
+}
+
+// A search needs every broker that leads a partition of the topic, so a slow one would delay the first records.
+func TestTopicThatWasCreatedAfterTheJoinIsSearchedOnlyForLaterPartitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, errDenied, true)
+		w.topic.wasMissing.Store(true)
+		w.after(time.Minute, nil)
+		w.require(healthy)
+		require.Zero(t, w.searches)
+
+		require.NoError(t, w.wrap(w).Continue(t.Context()))
+		require.Equal(t, 1, w.searches)
 	})
 }
 
