@@ -133,7 +133,7 @@ func TestRecordsAwaitingDLQOutliveRetention(t *testing.T) {
 		r.Value, r.Timestamp = []byte(strconv.Itoa(i)), time.Now().Add(-15*time.Minute)
 		return r
 	})
-	require.Eventually(t, func() bool { return w.committed().At >= n }, waitTimeout, 100*time.Millisecond)
+	require.Eventually(t, func() bool { o, _ := w.committedSoFar(); return o.At >= n }, waitTimeout, 100*time.Millisecond)
 	w.deleteBelow(n)
 	p.kill()
 
@@ -155,7 +155,7 @@ func TestCarryContinuesAfterDelaySettingChanges(t *testing.T) {
 	p := start("1s")
 	w.arrived("a", 1, waitTimeout)
 	p.awaitPending(1, waitTimeout)
-	require.Eventually(t, func() bool { return strings.HasPrefix(w.committed().Metadata, "ds3") }, waitTimeout, 100*time.Millisecond)
+	require.Eventually(t, func() bool { o, _ := w.committedSoFar(); return strings.HasPrefix(o.Metadata, "ds3") }, waitTimeout, 100*time.Millisecond)
 	p.stop()
 	last := w.committed()
 	w.commit(last.At, testcommit.AsPredicted(t, last.Metadata)) // The delay setting matters only to the commits of earlier releases.

@@ -78,16 +78,20 @@ func (w *testEnv) commit(offset int64, metadata string) {
 	require.NoError(w.t, testkafka.Admin(w.t, w.broker).CommitAllOffsets(w.t.Context(), w.name, o))
 }
 
-// committed returns the group's committed offset for the delay topic, which is -1 before the first commit.
+// committed returns the group's committed offset for the delay topic.
 func (w *testEnv) committed() kadm.Offset {
+	w.t.Helper()
+	o, ok := w.committedSoFar()
+	require.True(w.t, ok)
+	return o
+}
+
+func (w *testEnv) committedSoFar() (_ kadm.Offset, exists bool) {
 	w.t.Helper()
 	all, err := testkafka.Admin(w.t, w.broker).FetchOffsets(w.t.Context(), w.name)
 	require.NoError(w.t, err)
 	o, ok := all.Lookup(w.topic("delay"), 0)
-	if !ok {
-		return kadm.Offset{At: -1}
-	}
-	return o.Offset
+	return o.Offset, ok
 }
 
 func (p *process) awaitHeld() {

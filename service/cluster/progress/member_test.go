@@ -202,7 +202,7 @@ func TestRunningMemberStaysInItsGroupIfProgressTopicIsRefused(t *testing.T) {
 		synctest.Wait()
 		w.require(state{joined: true, sends: true, degraded: true})
 		w.AwaitStart(t.Context(), false) // a rebalance
-		require.ErrorIs(t, memberSearch{w, w.Member}.Continue(t.Context()), errDenied, "a new partition would miss its checkpoint")
+		require.ErrorIs(t, w.wrap(w).Continue(t.Context()), errDenied, "a new partition would miss its checkpoint")
 
 		w.after(maxPause, nil)
 		w.require(healthy)
