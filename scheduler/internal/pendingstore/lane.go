@@ -43,6 +43,7 @@ type Lane struct {
 	order   sendOrder
 	strict  strictOrder
 	overdue laneOverdue
+	urgent  laneUrgent
 	ready   readyQueue
 	evicted evictedQueue
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"delay-scheduler/bucket"
 )
@@ -117,6 +118,9 @@ type overdueLanes []*Lane
 
 // countOverdue counts a new record, if it belongs to its lane's overdue backlog.
 func (s *Store) countOverdue(l *Lane, due int64, expires bool) {
+	if expires && due < s.cfg.AssignedAt && !s.cfg.DueOrder {
+		l.urgent.before = max(l.urgent.before, due+1)
+	}
 	if expires && l.overdue.includes(due) {
 		s.heedDeadline(l)
 	}
@@ -146,6 +150,43 @@ func (s *Store) heedDeadline(l *Lane) {
 	if !slow {
 		s.reindex(l)
 	}
+}
+
+// sortEvery limits how often a slow lane drops its payloads for records with deadlines, which may be all of its backlog.
+const sortEvery = time.Second
+
+// laneUrgent is about the overdue records with deadlines in a lane that is not strict. Those that are read late leave the index
+// after records that are due later, and would expire behind them in a slow lane.
+type laneUrgent struct {
+	before   int64 // they are all due before this time
+	unsorted bool  // the lane is in Store.unsorted
+	sortAt   time.Duration
+}
+
+// observeUrgent must see each record that leaves the index.
+func (s *Store) observeUrgent(l *Lane, due int64) {
+	u := &l.urgent
+	if due < u.before && due < s.popped && !u.unsorted {
+		u.unsorted = true
+		s.unsorted = append(s.unsorted, l)
+	}
+}
+
+// sortUrgent evicts all due records of the slow lanes among Store.unsorted, because evicted records are sorted.
+func (s *Store) sortUrgent() {
+	b := &s.due
+	s.unsorted = slices.DeleteFunc(s.unsorted, func(l *Lane) bool {
+		u := &l.urgent
+		if l.due > 0 && l.slow(b.boot) && b.boot >= u.sortAt && s.mayEvictDue() {
+			b.evictBeyond(l, 0, 0)
+			b.refetching.removeFrom(l, math.MinInt64, func(e *bucket.Entry) { b.evict(l, e) })
+			b.activate(l)
+			u.sortAt = b.boot + sortEvery
+			u.unsorted = false
+		}
+		u.unsorted = u.unsorted && l.due > 0
+		return !u.unsorted
+	})
 }
 
 // reindex moves a lane's evicted records back to the index. In due order they take half the reads there, because the partitions
