@@ -102,6 +102,9 @@ func (m *upgradeModel) run() {
 			m.restart(m.r.IntN(2) == 0)
 		}
 	}
+	for i := 0; i < 60 && m.status().Progress == "predicted"; i++ { // The last restart may have changed the rules, for the operator to restore.
+		m.pass(10 * time.Second)
+	}
 	m.finish()
 }
 
