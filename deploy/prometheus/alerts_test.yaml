@@ -406,19 +406,19 @@ tests:
           - {labels: '{alertname="DelaySchedulerCarryFailing"}', value: 1}
           - {labels: '{alertname="DelaySchedulerHeld", reason="retention"}', value: 1}
 
-  - name: the progress topic fails, and then a clock falls behind
+  - name: the progress topic fails, and then a reason without an alert of its own appears
     interval: 1m
     input_series:
       - {series: 'delay_scheduler_budget_limit_bytes{job="ds",instance="a"}', values: '1000x40'}
       - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="progress"}', values: '0x4 1x14 0x20'}
-      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="clock_behind"}', values: '0x19 1x20'}
+      - {series: 'delay_scheduler_degraded{job="ds",instance="a",reason="backoff_skipped"}', values: '0x19 1x20'}
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 18m
         exp_samples: [{labels: '{alertname="DelaySchedulerProgressFailing"}', value: 1}]
       - expr: 'count by (alertname, reason) (ALERTS{alertstate="firing"})'
         eval_time: 35m
-        exp_samples: [{labels: '{alertname="DelaySchedulerDegraded", reason="clock_behind"}', value: 1}]
+        exp_samples: [{labels: '{alertname="DelaySchedulerDegraded", reason="backoff_skipped"}', value: 1}]
 
   # mails-delay has per-topic metrics.
   - name: the time left for uncarried records runs out, and carrying resumes
