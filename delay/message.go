@@ -270,6 +270,17 @@ func (m Message) Key() []byte { return m.parts().key }
 // Value returns the record's value, or nil for a null value.
 func (m Message) Value() []byte { return m.parts().value }
 
+// Header is Find for the record's headers.
+func (m Message) Header(name string) (value []byte) {
+	p := m.parts()
+	for p.headers > 0 {
+		if h := p.header(); h.Value != nil && string(h.Key) == name {
+			value = h.Value
+		}
+	}
+	return value
+}
+
 // HeaderCount returns the number of headers. An outgoing record has at most addedHeaders more.
 func (m Message) HeaderCount() int {
 	if len(m) == 0 {

@@ -111,3 +111,31 @@ type Limiter interface {
 	// KnowsPauses is false until the Limiter has learned which targets are paused.
 	KnowsPauses() bool
 }
+
+// TenantLimiter pauses the tenants of a target and caps their rates. A record must pass both it and the Limiter. All partitions
+// share it concurrently, and no method may block. A target is a topic that records are sent to, so it may be a redelivery topic.
+// A tenant is a result of tenant.Name, and never empty. Times are on the boot clock.
+type TenantLimiter interface {
+	// RestrictsTenants reports whether any tenant of the target is paused, or may have a rate. It is called for each batch.
+	RestrictsTenants(target string) bool
+	// TenantLimit returns a tenant's pause and its rate for the whole group. It is called for each tenant with due records, so
+	// it keeps no state. If this process has used up the rate, from is when it allows the next record.
+	TenantLimit(target, tenant string, now time.Duration) (limit Limit, from time.Duration)
+	// TenantPace returns the rate limiter for one source partition's records of a tenant, or nil if the tenant has no rate.
+	TenantPace(target, tenant string) TenantPace
+}
+
+// TenantPace is the Pace of a tenant. It exists only around the tenant's turns. A Take of 0 records with some waiting asks the
+// group for a share of the rate in advance. One with none waiting says that the turn is over.
+type TenantPace interface {
+	Pace
+	// Done reports that n of the records of Sent have an outcome. They count against the rate from Take until a window after
+	// that, or not at all if they were certainly not produced.
+	Done(n int, produced bool, now time.Duration)
+}
+
+// TenantBacklog is the number of a tenant's due records that wait for a target in this process.
+type TenantBacklog struct {
+	Target, Tenant string // Tenant is empty for the records without one
+	Waiting        int
+}

@@ -37,6 +37,7 @@ type Parts struct {
 	Clock    *Clock
 	Witness  kafkaio.Witness  // nil: the brokers cannot be asked for their time
 	Limiter  Limiter          // nil: no target is paused or limited
+	Tenants  TenantLimiter    // nil: no tenant is paused or limited
 	Appender kafkaio.Appender // nil: no source has Carry or CarryAuto
 	// Progress reads and writes the progress topic. It is needed to load existing commits even if Options.ExactProgress is nil.
 	Progress offset.ProgressLog

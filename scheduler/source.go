@@ -35,6 +35,8 @@ type Source struct {
 	NamesPerKey bool
 	// DueOrder makes a target's overdue records leave in order of due time. Sending then waits while a backlog is read.
 	DueOrder bool
+	// TenantHeader is the header that names a record's tenant. If it is set, tenants take turns, and Parts.Tenants limits them.
+	TenantHeader string
 	// Mask hides the values of sensitive headers where a refusal is logged or shown. It may be nil.
 	Mask interface {
 		Refusal(rec *delay.Record, ref *delay.Refusal) string

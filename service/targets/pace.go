@@ -19,6 +19,7 @@ type pace struct {
 	taken        int     // how many of bucket.taken were allowed to this sender
 	waiting      int     // the records that the last Take left waiting
 	served       int64   // a running count of records allowed, which the queue compares between senders
+	weight       float64
 	queued       bool
 	asked        time.Duration
 	refusedUntil time.Duration
@@ -59,6 +60,13 @@ func (p *pace) Sent(n int, now time.Duration) {
 	// From here on, meter.Begin and meter.End count the sent records.
 	p.bucket.taken -= p.taken
 	p.taken = 0
+}
+
+// Weigh implements scheduler.Pace.
+func (p *pace) Weigh(weight float64) {
+	p.limiter.mu.Lock()
+	defer p.limiter.mu.Unlock()
+	p.weight = weight
 }
 
 // meter counts a target's records in flight, and implements forward.Meter.

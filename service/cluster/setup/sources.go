@@ -27,6 +27,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 	for i := range c.Sources {
 		src := &c.Sources[i]
 		source := scheduler.Source{Rules: s.rules(src), Carry: src.CarriesAll(), NamesPerKey: src.Names != "partition", Mask: mask}
+		source.TenantHeader = c.Targets.TenantHeader
 		source.DueOrder = src.KeepsDueOrder()
 		source.CarryAuto = src.CarriesAuto()
 		var policy retry.Policy
