@@ -87,7 +87,7 @@ func (o *options) onlyIsolation() bool {
 // needsWarmUp is false if the run has only measurements of backlogs. Writing those warms the broker enough.
 func (o *options) needsWarmUp() bool {
 	return len(o.only) == 0 || slices.ContainsFunc(o.only, func(name string) bool {
-		return !isReads(name) && !isIsolation(name) && !isIncident(name) && !slices.Contains(backlogNames, name)
+		return !isReads(name) && !isIsolation(name) && !isIncident(name) && !isTenants(name) && !slices.Contains(backlogNames, name)
 	})
 }
 
@@ -100,14 +100,14 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
 	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console; first-send and incident take two fifths of it")
-	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, first-send-large, skip, scattered, history and console, and the larger one for find")
+	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, first-send-large, skip, scattered, history, console and tenants-pending, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
 	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, progress, named-steady, exactly-once-steady, carry, baseline, nats-steady, pause and console")
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
 	f.IntVar(&o.limitRate, "limit-rate", 2000, "rate limit for limit, in records per second")
-	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit measures a rate; named-steady, exactly-once-steady, baseline, nats-steady, cancel, pause, sidecars and console last a multiple of it")
+	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit and tenants measure a rate; named-steady, exactly-once-steady, baseline, nats-steady, cancel, pause, sidecars and console last a multiple of it")
 	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast, progress and retry send")
 	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
 	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")
@@ -131,7 +131,10 @@ func parse(args []string, stderr io.Writer) (options, error) {
 		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-named-burst", "baseline-named-steady",
 			"baseline-restart", "baseline-idle", "baseline-replay")
 	}
-	for name, group := range map[string][]measurement{"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements()} {
+	for name, group := range map[string][]measurement{
+		"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements(),
+		"tenants": tenantMeasurements(1, members), "tenants-1": tenantMeasurements(1), "tenants-3": tenantMeasurements(members),
+	} {
 		if i := slices.Index(o.only, name); i >= 0 {
 			o.only = slices.Replace(o.only, i, i+1, per(group, func(m measurement) string { return m.name })...)
 		}

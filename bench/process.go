@@ -44,7 +44,8 @@ type settings struct {
 	dlq     string // the topic that the DLQ service reads; "": no service
 	backlog int    // how many records stay pending after the traffic is delivered
 
-	partitions int // of the source; 0: the usual number
+	partitions   int    // of the source; 0: the usual number
+	tenantHeader string // targets.tenant_header; "": none
 
 	schedules string        // the schedule topic; "": none
 	interval  time.Duration // transaction.interval; 0: the default
@@ -167,8 +168,14 @@ http:
 	if p.interval > 0 {
 		text += fmt.Sprintf("transaction: {interval: %v}\n", p.interval)
 	}
+	if p.limits != "" || p.tenantHeader != "" {
+		text += "targets:\n"
+	}
+	if p.tenantHeader != "" {
+		text += "  tenant_header: " + p.tenantHeader + "\n"
+	}
 	if p.limits != "" {
-		text += "targets:\n  limits: " + p.limits + "\n"
+		text += "  limits: " + p.limits + "\n"
 	}
 	if p.precision > 0 {
 		text += fmt.Sprintf("forward: {precision: %v}\n", p.precision)
