@@ -29,7 +29,10 @@ func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
 	defer cancel()
 	topic := state.Topic{Name: s.config.StateTopic(), Cluster: setup.Cluster(s.config, s.log), Admin: s.admin, Log: s.log}
 	h.targets = &s.config.Targets
-	h.pauses, h.resumes, h.err = topic.Decisions(ctx)
+	decisions, err := topic.Decisions(ctx)
+	h.pauses = decisions.Pauses
+	h.resumes = decisions.Resumes
+	h.err = err
 	unused := errors.Is(h.err, state.ErrHidden) && s.config.Targets.StateTopic == ""
 	if unused || errors.Is(h.err, connection.ErrUnknownTopic) {
 		h.err = nil

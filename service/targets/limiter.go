@@ -40,6 +40,9 @@ type Limiter struct {
 	wake    chan struct{} // signalled when this member has something new to report to the group
 	resumed chan struct{} // signalled when a standby begins to report again
 
+	// tenantPauses is stored before pauses, so it is known whenever those are.
+	tenantPauses atomic.Pointer[state.TenantPauses]
+
 	mu       sync.Mutex // guards what follows
 	limits   []limit    // one for each entry of targets.limits
 	buckets  map[string]*bucket

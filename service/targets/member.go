@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/service/cluster/preflight"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -130,12 +131,17 @@ func (m *Member) follow(ctx context.Context) error {
 	m.checkpoint = nil
 	m.mu.Unlock()
 	pauses := state.Pauses{}
+	tenants := &state.TenantPauses{}
+	mask := setup.TenantMask(m.config)
 	var applied int64
 	loaded := false
 	apply := func(e state.Entry) {
 		switch {
 		case pauses.Apply(e):
 			applied = e.Offset + 1
+			if tenants.Apply(e) && loaded { // A load can have thousands.
+				m.logTenant(mask.Joined(e.Target), e.Pause)
+			}
 		default:
 			m.Limiter.receive(e, loaded, boottime.Now())
 		}
@@ -148,6 +154,7 @@ func (m *Member) follow(ctx context.Context) error {
 		loaded = true
 		if applied != published {
 			published = applied
+			m.Limiter.tenantPauses.Store(tenants)
 			m.publish(maps.Clone(pauses), applied, true)
 		}
 		checkpoint := reader.Checkpoint()
@@ -158,6 +165,14 @@ func (m *Member) follow(ctx context.Context) error {
 		m.Limiter.delayRead(ctx)
 	}
 	return err
+}
+
+func (m *Member) logTenant(target string, p *state.Pause) {
+	if p == nil {
+		m.log.Info("tenant resumed", zap.String("target", target))
+		return
+	}
+	m.log.Info("tenant paused", zap.String("target", target), zap.String("by", p.By), zap.String("reason", p.Reason))
 }
 
 // interrupted updates the member's state after reading the state topic has failed, and returns how
@@ -197,6 +212,9 @@ func (m *Member) interrupted(err error) (retry time.Duration) {
 // publish passes the paused targets to the Limiter, and then stores the state topic offset that this member
 // confirms to the group. In that order, a member never confirms a pause before it obeys the pause.
 func (m *Member) publish(pauses state.Pauses, applied int64, reading bool) {
+	if !reading {
+		m.Limiter.tenantPauses.Store(nil)
+	}
 	var before state.Pauses
 	if p := m.Limiter.pauses.Swap(&pauses); p != nil {
 		before = *p
@@ -231,6 +249,11 @@ func (m *Member) Pauses() state.Pauses {
 		return *p
 	}
 	return nil
+}
+
+// Decisions returns the paused targets and tenants as last read. The caller must not change them.
+func (m *Member) Decisions() state.Decisions {
+	return state.Decisions{Pauses: m.Pauses(), Tenants: m.Limiter.tenantPauses.Load()}
 }
 
 // Withholds reports whether nothing may be sent to a target, because it is paused or the pauses are unknown.

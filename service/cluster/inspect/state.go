@@ -31,16 +31,16 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	g.facts.State = s
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
-	pauses, resumes, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Decisions(ctx)
+	decisions, err := state.Topic{Name: name, Cluster: setup.Cluster(c, zap.NewNop()), Admin: g.admin, Log: zap.NewNop()}.Decisions(ctx)
 	if err != nil && ctx.Err() != nil {
 		return errOutOfTime
 	}
 	s.Hidden = errors.Is(err, state.ErrHidden)
 	s.Missing = errors.Is(err, connection.ErrUnknownTopic)
 	s.ReadErr = ErrText(err)
-	g.pauses = pauses
-	g.resumes = resumes
-	s.Paused = pausedTargets(pauses)
+	g.pauses = decisions.Pauses
+	g.resumes = decisions.Resumes
+	s.Paused = pausedTargets(decisions.Pauses)
 	return nil
 }
 

@@ -33,7 +33,14 @@ const (
 	// maxLimitedBytes keeps that list well within the size of the metadata, also when it is escaped.
 	maxLimitedBytes = 4 << 10
 	limitsSetting   = "targets.limits"
+	tenantSetting   = "targets.tenant_header"
 )
+
+// AnnouncedTenants reports whether a member with these AnnouncedRules is of a release that has tenants, and whether it has the
+// configuration's tenant header.
+func AnnouncedTenants(rules map[string]string, c *config.Config) (supported, sameHeader bool) {
+	return rules[tenantSetting] != "", rules[tenantSetting] == hashValues([]string{c.Targets.TenantHeader})
+}
 
 // LimitedPatterns returns the patterns of all rate limits as a member announces them. A list that is too long becomes *.
 func LimitedPatterns(c *config.Config) (patterns []string) {
@@ -89,6 +96,7 @@ func Announcement(c *config.Config) map[string]string {
 	add("targets.allow_sources", c.Targets.AllowSources)
 	add("targets.max_hops", c.Targets.MaxHops)
 	add("targets.state_topic", c.StateTopic())
+	add(tenantSetting, c.Targets.TenantHeader)
 	add("progress.topic", c.ProgressTopic())
 	var limits []any
 	for _, limit := range c.Targets.Limits {

@@ -26,7 +26,7 @@ const (
 )
 
 // Load reads up to the end offset that the log had when the reader was opened. It then calls each, in the order of their offsets,
-// for every target's last pause or resume and for every recent process's last report. It fetches even from an empty topic, so
+// for every target's and tenant's last pause or resume and for every recent process's last report. It fetches even from an empty topic, so
 // that a missing READ ACL causes an error.
 func (r *Reader) Load(ctx context.Context, each func(Entry)) error {
 	return r.load(ctx, recentSpan, each)
@@ -41,7 +41,8 @@ func (r *Reader) load(ctx context.Context, span time.Duration, each func(Entry))
 		return err
 	}
 	r.changes = s.changes
-	r.checkpointed, _, _ = s.checkpoint(r.id)
+	last, _, _ := s.checkpoint(r.id)
+	r.checkpointed = last.Below
 	entries := s.entries()
 	r.warn(s.bad)
 	for _, e := range entries {
@@ -63,15 +64,48 @@ func (r *Reader) scanTail(ctx context.Context, span time.Duration) (*digest, err
 			// Compaction has come this far. It may have removed a resume that followed the checkpoint, and has left little to read.
 			return nil, err
 		}
-		below, earlier, ok := s.checkpoint(r.id)
+		last, earlier, ok := s.checkpoint(r.id)
 		longEnough := s.newest-s.oldest >= span.Milliseconds() || size == lastTail
-		if ok && below >= from && longEnough {
+		if ok && last.Below >= from && longEnough {
+			err := r.readTenants(ctx, last.TenantRanges, from, earlier)
 			maps.Copy(earlier, s.changes)
 			s.changes = earlier
-			return s, nil
+			return s, err
 		}
 	}
 	return nil, nil
+}
+
+// readTenants adds the tenants' records in the ranges, as far as they are below an offset. It keeps the reader's position.
+func (r *Reader) readTenants(ctx context.Context, ranges []offsetRange, below int64, into changes) error {
+	add := func(rec *delay.Record) {
+		if rec.Offset >= below || string(rec.Key) == reportKey {
+			return
+		}
+		if e, err := Parse(rec); err == nil && e.IsTenant() {
+			into.add(rec, e)
+		}
+	}
+	position := r.Position
+	var read int64 // One fetch can pass many ranges.
+	for _, span := range ranges {
+		from := max(span[0], r.bounds.Start, read)
+		to := min(span[1], below)
+		if from >= to {
+			continue
+		}
+		if err := r.seek(from); err != nil {
+			return err
+		}
+		if err := r.readUpTo(ctx, to, add); err != nil {
+			return err
+		}
+		read = r.Position
+	}
+	if read == 0 {
+		return nil
+	}
+	return r.seek(position)
 }
 
 func (r *Reader) scanFrom(ctx context.Context, from int64) (*digest, error) {
@@ -79,14 +113,19 @@ func (r *Reader) scanFrom(ctx context.Context, from int64) (*digest, error) {
 		return nil, err
 	}
 	s := &digest{changes: changes{}, reports: map[string]*delay.Record{}}
+	return s, r.readUpTo(ctx, r.bounds.End, s.add)
+}
+
+// readUpTo reads at least one batch, and goes on until the position is at least end.
+func (r *Reader) readUpTo(ctx context.Context, end int64, each func(*delay.Record)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no record has arrived for %v", stallTimeout)) })
 	defer stalled.Stop()
 	for {
 		before := r.Position
-		if err := r.nextBatch(ctx, s.add); err != nil || r.Position >= r.bounds.End {
-			return s, err
+		if err := r.nextBatch(ctx, each); err != nil || r.Position >= end {
+			return err
 		}
 		if r.Position > before {
 			stalled.Reset(stallTimeout)
@@ -108,7 +147,7 @@ type digest struct {
 var (
 	processField    = []byte(`"process":"`)
 	memberField     = []byte(`"member":"`)
-	checkpointField = []byte(`"checkpoint":{"topic_id":`)
+	checkpointField = []byte(`"tenant_ranges":[`)
 )
 
 func (s *digest) add(rec *delay.Record) {
@@ -168,10 +207,10 @@ func (s *digest) parse(rec *delay.Record) (e Entry, ok bool) {
 }
 
 // checkpoint decodes the last checkpoint in the range.
-func (s *digest) checkpoint(id offset.TopicID) (below int64, earlier changes, ok bool) {
+func (s *digest) checkpoint(id offset.TopicID) (last checkpoint, earlier changes, ok bool) {
 	e, err := Parse(&s.checkpointed)
 	if err != nil {
-		return 0, nil, false
+		return checkpoint{}, nil, false
 	}
 	return parseCheckpoint(e, id)
 }

@@ -151,14 +151,14 @@ func TestKeptResumeOutlastsItsTombstoneAndEndsNoPause(t *testing.T) {
 }
 
 func FuzzCheckpoint(f *testing.F) {
-	f.Add([]byte(`{"topic_id":"01000000000000000000000000000000","below":2,"records":[{"key":"pause/a","offset":1,"value":{"v":1}}]}`))
-	f.Add([]byte(`{"topic_id":"01000000000000000000000000000000","below":2,"records":[{"key":"report","value":{"v":1,"member":"m"}}]}`))
+	f.Add([]byte(`{"topic_id":"01000000000000000000000000000000","below":2,"tenant_ranges":[[0,1]],"records":[{"key":"pause/a","offset":1,"value":{"v":1}}]}`))
+	f.Add([]byte(`{"topic_id":"01000000000000000000000000000000","below":2,"tenant_ranges":[],"records":[{"key":"report","value":{"v":1,"member":"m"}}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		below, changes, ok := parseCheckpoint(Entry{Offset: 5, Report: &Report{Checkpoint: data}}, [16]byte{1})
-		require.True(t, !ok || below <= 5)
+		last, changes, ok := parseCheckpoint(Entry{Offset: 5, Report: &Report{Checkpoint: data}}, [16]byte{1})
+		require.True(t, !ok || last.Below <= 5)
 		for _, c := range changes {
 			require.Nil(t, c.Report)
-			require.Less(t, c.Offset, below)
+			require.Less(t, c.Offset, last.Below)
 		}
 	})
 }

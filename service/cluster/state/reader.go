@@ -78,20 +78,21 @@ func (t Topic) Open(ctx context.Context) (*Reader, error) {
 
 // Pauses returns the paused targets. Its errors include those of Bounds.
 func (t Topic) Pauses(ctx context.Context) (Pauses, error) {
-	pauses, _, err := t.Decisions(ctx)
-	return pauses, err
+	d, err := t.Decisions(ctx)
+	return d.Pauses, err
 }
 
-// Decisions is like Pauses, but also returns when targets were resumed.
-func (t Topic) Decisions(ctx context.Context) (Pauses, map[string]Resume, error) {
+// Decisions is like Pauses, but also returns the paused tenants and the resumes.
+func (t Topic) Decisions(ctx context.Context) (Decisions, error) {
+	d := NewDecisions()
 	r, err := t.Open(ctx)
 	if err != nil {
-		return nil, nil, err
+		return d, err
 	}
 	defer r.Close()
-	pauses := Pauses{}
-	err = r.load(ctx, 0, func(e Entry) { pauses.Apply(e) })
-	return pauses, r.Resumes(), err
+	err = r.load(ctx, 0, d.Apply)
+	d.Resumes = r.Resumes()
+	return d, err
 }
 
 // seek starts reading at an offset. It uses a new connection, because the previous one may be in a long poll.
@@ -117,10 +118,12 @@ func (r *Reader) Next(ctx context.Context, each func(Entry)) error {
 			return
 		case e.Report == nil:
 			r.changes.add(rec, e)
-			r.resumes = nil
+			if !e.IsTenant() || e.Pause == nil { // Pausing thousands of tenants must not rebuild the resumes each time.
+				r.resumes = nil
+			}
 		case e.Report.Checkpoint != nil:
-			below, _, _ := parseCheckpoint(e, r.id)
-			r.checkpointed = max(r.checkpointed, below)
+			last, _, _ := parseCheckpoint(e, r.id)
+			r.checkpointed = max(r.checkpointed, last.Below)
 		}
 		if e.Resumed.IsZero() {
 			each(e)

@@ -1,5 +1,5 @@
 // Package state reads and writes a group's state topic, which is compacted and has one partition.
-// It holds a record for each paused target, and the reports with which members confirm pauses and
+// It holds a record for each paused target or tenant, and the reports with which members confirm pauses and
 // share rate limits. The package keeps no state between calls.
 package state
 
@@ -63,7 +63,7 @@ type Entry struct {
 	Offset    int64
 	Timestamp int64 // epoch ms
 	Report    *Report
-	Target    string
+	Target    string // a topic, or TOPIC/TENANT
 	Pause     *Pause
 	// Resumed records when Target was resumed, for longer than the resume's tombstone lasts. It changes no pause, and a Reader
 	// returns it only from Resumes.
@@ -116,11 +116,11 @@ func Parse(rec *delay.Record) (e Entry, err error) {
 		err = fmt.Errorf("the value has %d bytes, and the limit is %d", len(rec.Value), maxValue)
 	case string(rec.Key) == reportKey:
 		e.Report, err = parseReport(rec.Value)
-	case kept && delay.ValidTopic(resumed):
+	case kept && ValidTarget(resumed):
 		e.Target = resumed
 		e.Resumed, err = parseResumed(rec.Value)
-	case !pause || !delay.ValidTopic(target):
-		err = errors.New("the key is neither " + pausePrefix + "TOPIC nor " + reportKey)
+	case !pause || !ValidTarget(target):
+		err = errors.New("the key is neither " + pausePrefix + "TOPIC[/TENANT] nor " + reportKey)
 	case rec.Value == nil:
 		e.Target = target
 	default:

@@ -24,6 +24,8 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 	}{
 		{"pause/a", []byte(`{"v":1,"since_ms":5,"reason":"r","by":"b"}`), Entry{Target: "a", Pause: &Pause{Since: time.UnixMilli(5).UTC(), Reason: "r", By: "b"}}},
 		{"pause/a", nil, Entry{Target: "a"}},
+		{"pause/a/eu/Zoë & Co", []byte(`{"v":1,"since_ms":5}`), Entry{Target: "a/eu/Zoë & Co", Pause: &Pause{Since: time.UnixMilli(5).UTC()}}},
+		{"pause/a/b", nil, Entry{Target: "a/b"}},
 		{"report", []byte(`{"v":1,"member":"m","applied":7}`), Entry{Report: &Report{Member: "m", Applied: 7}}},
 		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
 		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
@@ -41,6 +43,8 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 var badRecords = [][2]string{
 	{"", `{"v":1}`},
 	{"pause/a b", `{"v":1}`},
+	{"pause/a/", `{"v":1}`},
+	{"pause/a/\n", `{"v":1}`},
 	{"pause/a", ``},
 	{"pause/a", `null`},
 	{"pause/a", `{"v":2}`},
