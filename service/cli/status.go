@@ -19,6 +19,7 @@ import (
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/cluster/status"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/verdict"
 )
 
@@ -30,6 +31,7 @@ type statusFlags struct {
 	watch             bool
 	interval, timeout time.Duration
 	schedules         scheduleNamer
+	line              pending.CommandLine
 }
 
 func newStatus() *cobra.Command {
@@ -64,6 +66,7 @@ and exits with the code of its last verdict.`,
 	command.OutputFlag(c, &f.output)
 	c.RunE = s.RunE(func(cfg *config.Config, _ []string) error {
 		f.schedules.config = cfg
+		f.line = command.Line(c)
 		switch {
 		case f.timeout <= 0:
 			return command.Usagef("--timeout is %s, must be above 0", f.timeout)
@@ -84,7 +87,7 @@ and exits with the code of its last verdict.`,
 		if f.output == "json" {
 			err = safejson.Encode(c.OutOrStdout(), d)
 		} else {
-			_, err = io.WriteString(c.OutOrStdout(), formatStatus(d, terminal.TextWidth(c.OutOrStdout())))
+			_, err = io.WriteString(c.OutOrStdout(), formatStatus(d, terminal.TextWidth(c.OutOrStdout()), f.line))
 		}
 		if err != nil {
 			return err
@@ -128,7 +131,7 @@ func (f *statusFlags) watchSource(ctx context.Context, source status.Source, w i
 	const loadingPoll = 50 * time.Millisecond
 	for end := time.Now().Add(f.timeout); source.View(ctx).Loading && time.Now().Before(end) && wait.Sleep(ctx, loadingPoll); {
 	}
-	out := statusWatcher{w: w, json: f.output == "json"}
+	out := statusWatcher{w: w, json: f.output == "json", line: f.line}
 	exit := command.ErrUnknown
 	seen := false
 	for ; ctx.Err() == nil; wait.Sleep(ctx, f.interval) {
@@ -156,6 +159,7 @@ func (f *statusFlags) watchSource(ctx context.Context, source status.Source, w i
 type statusWatcher struct {
 	w    io.Writer
 	json bool
+	line pending.CommandLine
 
 	printed time.Time
 	gist    []byte // a summary of the last output, without numbers; in a pipe, a change to it triggers new output
@@ -172,7 +176,7 @@ func (s *statusWatcher) show(d *verdict.Document, now time.Time) error {
 		_, err := s.w.Write(safejson.Escape(line.Bytes()))
 		return err
 	}
-	text := formatStatus(d, terminal.TextWidth(s.w))
+	text := formatStatus(d, terminal.TextWidth(s.w), s.line)
 	if terminal.IsTerminal(s.w) {
 		return terminal.Redraw(s.w, text)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/service/cli/terminal"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/targets"
 	"delay-scheduler/service/verdict"
 )
@@ -24,7 +25,7 @@ type statusPage struct {
 	width int
 }
 
-func formatStatus(d *verdict.Document, width int) string {
+func formatStatus(d *verdict.Document, width int, line pending.CommandLine) string {
 	p := &statusPage{width: width}
 	p.paragraph("", strings.ToUpper(d.Verdict)+": "+d.Title)
 	p.paragraph("", d.Text)
@@ -34,6 +35,7 @@ func formatStatus(d *verdict.Document, width int) string {
 	}
 	p.figures(d)
 	p.targets(d)
+	_ = printTenantBacklogs(p, d.TenantBacklogs, line) // A Builder does not fail.
 	p.members(d.Members)
 	return p.String()
 }

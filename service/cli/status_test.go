@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/testing/testcli"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cluster/status"
+	"delay-scheduler/service/pending"
 	"delay-scheduler/service/verdict"
 )
 
@@ -46,7 +47,7 @@ func TestStatusTextListsProblemsAndEscapesControlCharacters(t *testing.T) {
 	format := func(v *status.View) string {
 		d, err := verdict.Describe(v, "", verdict.Observer{Trusted: true})
 		require.NoError(t, err)
-		return formatStatus(d, 100)
+		return formatStatus(d, 100, pending.DefaultCommandLine)
 	}
 	require.Regexp(t, `(?s)^CRITICAL: .*critical: A target does not accept records \(lane\)\n  x on x: x\n  fix: Create the topic.*`+
 		`unknown: 1 member is silent\n  on b: x.*pending +1,500 in 2 partitions.*`+
@@ -59,7 +60,7 @@ func TestStatusSaysThatItsCountOfDeadLettersLacksThoseOfConsumers(t *testing.T) 
 	d, err := verdict.Describe(healthyGroup(), "", verdict.Observer{})
 	require.NoError(t, err)
 	d.OpenDeadLetters = new(int64(5000))
-	require.Regexp(t, `(?s)^OK: .*0 dead-lettered by the scheduler itself\n.*dead letters +5,000 open`, formatStatus(d, 100))
+	require.Regexp(t, `(?s)^OK: .*0 dead-lettered by the scheduler itself\n.*dead letters +5,000 open`, formatStatus(d, 100, pending.DefaultCommandLine))
 }
 
 func TestStatusPrintsCountsByTimeUntilDue(t *testing.T) {

@@ -79,7 +79,10 @@ The exit code is 1 if a pause is not in force, and 3 if the ACLs hide the pauses
 		if output == "csv" {
 			return cmp.Or(printTargetsCSV(c.OutOrStdout(), list), targetsExit(list))
 		}
-		return cmp.Or(printTargets(c.OutOrStdout(), list), targetsExit(list))
+		if err := printTargets(c.OutOrStdout(), list); err != nil {
+			return err
+		}
+		return cmp.Or(printTenantBacklogs(c.OutOrStdout(), list.TenantBacklogs, command.Line(c)), targetsExit(list))
 	})
 	return c
 }

@@ -129,7 +129,12 @@ func (c CommandLine) deleteSchedules(topic string, selection ...string) string {
 func (c CommandLine) ListSchedules(f *Filter) string { return c.schedules("list", filterFlags(f)) }
 
 func (c CommandLine) schedules(action string, args []string) string {
-	words := slices.Concat([]string{c.Program, "schedules", action}, c.Flags, args)
+	return c.Command("schedules", action, args...)
+}
+
+// Command returns a subcommand with its arguments, quoted for a shell.
+func (c CommandLine) Command(group, action string, args ...string) string {
+	words := slices.Concat([]string{c.Program, group, action}, c.Flags, args)
 	for i := range words {
 		words[i] = notation.ShellQuote(words[i])
 	}

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/service/cluster/state"
+	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/deadletter/api"
 	"delay-scheduler/service/history"
 	"delay-scheduler/service/http/httpapi"
@@ -44,7 +45,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},
 		"GroupStatus": verdict.Document{}, "GroupProblem": verdict.ProblemDocument{}, "GroupProblemPart": verdict.Part{}, "GroupTotals": verdict.Totals{},
 		"GroupActivity": verdict.Activity{}, "Lateness": verdict.Lateness{}, "GroupDue": verdict.Due{}, "DueRange": verdict.Range{},
-		"GroupTarget": verdict.Target{}, "GroupMember": verdict.MemberDocument{},
+		"GroupTarget": verdict.Target{}, "GroupMember": verdict.MemberDocument{}, "TenantBacklog": status.TenantBacklog{},
 	})
 	apitest.RequireCodes(t, doc, codes, "ambiguous", "running", "no_store", "other_store", "replaced", "schema_registry")
 

@@ -21,6 +21,9 @@ func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (L
 	}
 	list, err := s.List(ctx, names...)
 	list.Note = note
+	if known {
+		list.TenantBacklogs = v.TenantBacklogs(trusted)
+	}
 	for i := 0; known && i < len(list.Targets); i++ {
 		t := &list.Targets[i]
 		t.Status = new(reported[t.Name])

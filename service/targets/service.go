@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
+	"delay-scheduler/service/cluster/status"
 )
 
 // Service lists, pauses and resumes targets. It needs no running scheduler and is safe for
@@ -85,6 +86,8 @@ type List struct {
 	Targets    []Target `json:"targets"`
 	Warnings   []string `json:"warnings,omitempty"`
 	Note       string   `json:"note,omitempty"` // why Target.Status is missing or incomplete
+
+	TenantBacklogs []status.TenantBacklog `json:"tenant_backlogs,omitempty"`
 }
 
 // List returns the paused targets, the topics with a rate limit, and the business topics of the sources. Any other target that

@@ -35,6 +35,8 @@ type Document struct {
 	Targets   []Target         `json:"targets"`
 	Members   []MemberDocument `json:"members"`
 	Uncovered []string         `json:"uncovered_partitions,omitempty"`
+
+	TenantBacklogs []status.TenantBacklog `json:"tenant_backlogs,omitempty"`
 }
 
 // ProblemDocument is a Problem in a Document.
@@ -161,6 +163,7 @@ func Describe(v *status.View, member string, o Observer) (*Document, error) {
 	if letters := OpenDeadLetters(v); letters != nil {
 		d.OpenDeadLetters = &letters.Open
 	}
+	d.TenantBacklogs = v.TenantBacklogs(o.Trusted)
 	absent := missingByName(v)
 	for i := range v.Targets {
 		t := &v.Targets[i]

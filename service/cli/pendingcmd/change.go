@@ -138,7 +138,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 	if err != nil {
 		return err
 	}
-	schedules := plan.SearchSchedules(s.c.Context(), s.config, s.commandLine())
+	schedules := plan.SearchSchedules(s.c.Context(), s.config, command.Line(s.c))
 	defer schedules.Stop()
 	messages := s.c.OutOrStdout()
 	if output != "table" {

@@ -51,7 +51,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 		isText := output != "json" && output != "csv"
 		var schedules *pending.Search[pending.Schedules]
 		if isText && q.Cursor == "" {
-			schedules = s.SearchSchedules(c.Context(), q.Filter, s.commandLine())
+			schedules = s.SearchSchedules(c.Context(), q.Filter, command.Line(s.c))
 			defer schedules.Stop()
 		}
 		l, err := call(s, func(ctx context.Context, tell pending.OnRead) (*pending.Listing, error) {
@@ -63,7 +63,7 @@ If nothing has the --key, --name or --id, the command says what the log shows of
 		if err := printListing(c, l, output); err != nil {
 			return err
 		}
-		printMatching(c.OutOrStdout(), schedules.Wait(), s.commandLine().ListSchedules(&q.Filter))
+		printMatching(c.OutOrStdout(), schedules.Wait(), command.Line(s.c).ListSchedules(&q.Filter))
 		if isText && identifies(&q.Filter) {
 			fmt.Fprintln(c.OutOrStdout(), "\nFor sent, cancelled and dead-lettered records too, run scheduler history with the same key, name or id.")
 		}

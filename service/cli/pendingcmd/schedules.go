@@ -3,28 +3,15 @@ package pendingcmd
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/wall"
-	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/detail"
 	"delay-scheduler/service/cli/terminal"
 	"delay-scheduler/service/pending"
 	"delay-scheduler/service/schedules/manage"
 )
-
-// commandLine returns how to run another command with this one's configuration.
-func (s *session) commandLine() pending.CommandLine {
-	line := pending.CommandLine{Program: os.Args[0]}
-	for _, name := range []string{"config", "brokers", command.GroupIDFlag.Name, "set"} {
-		if f := s.c.Flags().Lookup(name); f.Changed {
-			line.Flags = append(line.Flags, command.FlagArgs(f)...)
-		}
-	}
-	return line
-}
 
 const notChecked = "Schedules were not checked: "
 

@@ -81,6 +81,7 @@ func bodyOf(r *Report, shrink int) *body {
 	b.Misspellings = first(b, "misspelt headers", r.Misspellings, maxFailing>>shrink)
 	b.Intake = first(b, "sources with recent records", r.Intake, maxTargets>>shrink)
 	b.Missing = first(b, "missing topics", r.Missing, maxFailing>>shrink)
+	b.Tenants = r.Tenants.first(MaxTenants >> shrink)
 	largestFirst := func(a, b string) int { return cmp.Or(r.Limited[b]-r.Limited[a], cmp.Compare(a, b)) }
 	for _, target := range first(b, "paused or limited backlogs", slices.SortedFunc(maps.Keys(r.Limited), largestFirst), maxTargets>>shrink) {
 		b.Limited[target] = r.Limited[target]

@@ -67,6 +67,7 @@ type body struct {
 	Lanes        []forward.LaneStatus  `json:"lanes,omitempty"`
 	Outages      []monitor.Outage      `json:"outages,omitempty"`
 	Limited      map[string]int        `json:"limited,omitempty"`
+	Tenants      *TenantReport         `json:"tenants,omitempty"`
 	Pauses       map[string]pauseBody  `json:"pauses,omitempty"`
 	Retries      []figures.Retries     `json:"retries,omitempty"`
 	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`

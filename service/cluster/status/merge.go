@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/setup"
 )
@@ -40,6 +41,7 @@ type inputs struct {
 
 	stored        StoredPauses
 	loadingPauses bool
+	tenantMask    tenant.Mask
 }
 
 // merger builds one View.
@@ -59,6 +61,7 @@ type partitionKey struct {
 func merge(in inputs) *View {
 	d := &in.description
 	v := &View{Group: in.group, Now: time.Now().UTC(), State: d.State, Unreachable: d.err, Stored: in.stored, history: in.selfHistory}
+	v.tenantMask = in.tenantMask
 	if age := time.Since(d.asked); d.err == "" && !d.asked.IsZero() && age >= SilentAfter {
 		v.Unreachable = fmt.Sprintf("the coordinator of group %s has not answered for %v", in.group, age.Round(time.Second))
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // Report is the health and the figures that one process writes to the status topic. It has no record keys, delay-names or
-// payloads. Treat its text as untrusted, because it comes from another process.
+// payloads, but may name tenants. Treat its text as untrusted, because it comes from another process.
 type Report struct {
 	Group      string
 	Process    string // random, and new at each start
@@ -54,6 +54,7 @@ type Report struct {
 	Lanes         []forward.LaneStatus // the send queues, by target, that have or had an error
 	Outages       []monitor.Outage
 	Limited       map[string]int // by target, the due records that wait for a pause or a rate limit
+	Tenants       *TenantReport  // nil if the process does not tell tenants apart
 	Pauses        state.Pauses
 	Retries       []figures.Retries
 	Misspellings  []figures.Misspelling

@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/forward"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/missing"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/state"
@@ -62,8 +63,9 @@ type View struct {
 	Pauses   state.Pauses
 	Troubles []Trouble // why members and services are degraded, sorted by reason, subject and member
 
-	history *history
-	ahead   time.Duration // the test clock's offset, which Now includes
+	tenantMask tenant.Mask
+	history    *history
+	ahead      time.Duration // the test clock's offset, which Now includes
 }
 
 // Complete reports whether the view is current and covers every member and partition.

@@ -67,6 +67,7 @@ func (w *watch) view(self *Report) *View {
 		}
 	}
 	in.stored, in.loadingPauses = w.storedPauses()
+	in.tenantMask = setup.TenantMask(w.config)
 	return merge(in)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/console/web"
 )
 
@@ -23,6 +24,7 @@ type listView struct {
 	Searchable     bool
 	Matches        int
 	Previous, Next string
+	Backlogs       []status.TenantBacklog
 }
 
 func (p *pages) list(r *web.Request) (web.Response, error) {
@@ -32,6 +34,9 @@ func (p *pages) list(r *web.Request) (web.Response, error) {
 	slices.SortStableFunc(v.Rows, func(a, b *row) int { return a.rank() - b.rank() })
 	page, _ := strconv.Atoi(r.Form.Get("page")) // An invalid number gives the first page.
 	v.turnTo(page)
+	if v.Problem == nil {
+		v.Backlogs = v.Scope.TenantBacklogs(r.Viewer.Trusted)
+	}
 	return web.Page{Template: listTemplate, Section: web.Targets, Title: "Targets", Data: v}, nil
 }
 
