@@ -91,6 +91,9 @@ func (s *site) prepare(line string) {
 	case has("--topic newsletter --pause"):
 		s.write("more.yaml", s.printed("limits:"))
 		s.must("sed -i /^targets:/d scheduler.yaml && cat more.yaml >> scheduler.yaml")
+	case has("pause hooks/acme"):
+		s.write("more.yaml", s.printed("tenant_header:"))
+		s.must("sed -i '/^targets:/,$d' scheduler.yaml && cat more.yaml >> scheduler.yaml")
 	case has("schedules list --header"):
 		s.must(subscribe)
 	case has("trigger sub-42"): // Its first run was too old to be sent.
