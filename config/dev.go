@@ -17,7 +17,7 @@ var devKeys = map[string][]string{
 	"sources[].targets":      {"allow", "deny"},
 	"sources[].retry":        {"accept_bare", "steps", "initial", "multiplier", "max_interval", "jitter", "max_attempts", "max_age", "outage"},
 	"sources[].retry.outage": {"share", "samples", "window", "catch_up"},
-	"targets":                {"allow", "deny", "allow_sources", "max_hops", "limits"},
+	"targets":                {"allow", "deny", "allow_sources", "max_hops", "tenant_header", "limits"},
 	"targets.limits[]":       {"topics", "rate"},
 	"schedules":              {"topics", "max_count", "max_bytes", "missed_after", "max_missed"},
 	"forward": {

@@ -132,7 +132,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 	for path, value := range map[string]string{
 		"kafka.brokers": "a:1, b:2,", "kafka.client_id": "x", "kafka.version": "4.0", "kafka.metadata_refresh": "9s", "kafka.max_decompressed_batch": "1GiB",
 		"group.id": "x", "group.instance_id": "x", "group.derive_instance_id": "false", "group.session_timeout": "9s", "group.fast_failover": "true", "group.rebalance_timeout": "20s", "group.rebalance_drain": "1s",
-		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x",
+		"targets.allow": "a*,b", "targets.deny": "c", "targets.allow_sources": "true", "targets.max_hops": "2", "targets.state_topic": "x", "targets.tenant_header": "x",
 		"progress.enabled": "true", "progress.topic": "x", "group.create_topics": "false", "status.enabled": "false", "status.topic": "x",
 		"schedules.topics": "*-schedule", "schedules.max_count": "9", "schedules.max_bytes": "1GiB", "schedules.missed_after": "5s", "schedules.max_missed": "9",
 		"names": "key", "delivery": "exactly-once", "transaction.interval": "100ms", "transaction.timeout": "10s",
@@ -161,7 +161,7 @@ func TestEnvSetsEveryScalarKey(t *testing.T) {
 			}
 		})
 	}
-	require.Len(t, settable(configType, ""), 157, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 75 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the DLQ service's, and 3 in that of alert formats")
+	require.Len(t, settable(configType, ""), 158, "2 in the test of common names, 21 in the test of the registry, 29 connection settings, 9 in the test of access, 76 keys above, sources, targets.limits, 12 in the test of secured settings, 4 in that of the DLQ service's, and 3 in that of alert formats")
 }
 
 func TestEnvSecretOverridesSecretFile(t *testing.T) {

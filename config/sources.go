@@ -6,10 +6,12 @@ import (
 	"strings"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/tenant"
 )
 
 const (
 	deadLetterSuffix = "-dlq"
+	redeliverySuffix = "-redelivery"
 	internalPrefix   = "__"
 )
 
@@ -68,12 +70,12 @@ func (c *Config) Warnings() []string {
 	w = append(w, c.namesWarnings()...)
 	w = append(w, c.scheduleWarnings()...)
 	w = append(w, c.insecure()...)
-	w = append(w, shadowed("sources", len(c.Sources), func(i int) []string { return c.Sources[i].Topics })...)
-	return append(w, shadowed("targets.limits", len(c.Targets.Limits), func(i int) []string { return c.Targets.Limits[i].Topics })...)
+	w = append(w, shadowed("sources", len(c.Sources), covers, func(i int) []string { return c.Sources[i].Topics })...)
+	return append(w, shadowed("targets.limits", len(c.Targets.Limits), coversLimited, func(i int) []string { return c.Targets.Limits[i].Topics })...)
 }
 
 // shadowed warns of patterns that have no effect, because an earlier pattern matches all of their topics.
-func shadowed(list string, n int, topics func(int) []string) []string {
+func shadowed(list string, n int, covers func(pattern, other string) bool, topics func(int) []string) []string {
 	type seen struct{ path, pattern string }
 	var earlier []seen
 	var w []string
@@ -82,7 +84,8 @@ func shadowed(list string, n int, topics func(int) []string) []string {
 			path := fmt.Sprintf("%s[%d].topics[%d]", list, i, j)
 			for _, e := range earlier {
 				if covers(e.pattern, pattern) {
-					w = append(w, fmt.Sprintf("%s (%s) has no effect: the first match wins, and %s (%s) already matches those topics", path, pattern, e.path, e.pattern))
+					w = append(w, fmt.Sprintf("%s (%s) has no effect: the first match wins, and %s (%s) already matches those topics",
+						path, withoutTenant(pattern), e.path, withoutTenant(e.pattern)))
 					break
 				}
 			}
@@ -90,6 +93,22 @@ func shadowed(list string, n int, topics func(int) []string) []string {
 		}
 	}
 	return w
+}
+
+// withoutTenant keeps a tenant's name out of the log, because a mask may hide it.
+func withoutTenant(pattern string) string {
+	if topic, _, ok := tenant.Split(pattern); ok {
+		return tenant.Join(topic, "...")
+	}
+	return pattern
+}
+
+// coversLimited is like covers, for the patterns of targets.limits.
+func coversLimited(pattern, other string) bool {
+	topic, id, hasTenant := tenant.Split(pattern)
+	otherTopic, otherID, otherHasTenant := tenant.Split(other)
+	sameKind := hasTenant == otherHasTenant && forRedelivery(pattern) == forRedelivery(other)
+	return sameKind && covers(topic, otherTopic) && covers(id, otherID)
 }
 
 // covers reports whether pattern matches every name that the pattern other matches. It may give a false

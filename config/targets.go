@@ -4,19 +4,23 @@ import (
 	"cmp"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/notation"
+	"delay-scheduler/internal/tenant"
 )
 
-// TargetLimit caps the rate of some targets.
+// TargetLimit caps the rate of some targets or tenants.
 type TargetLimit struct {
-	// Topics lists target names or patterns. Each matching topic is limited separately.
+	// Topics lists names or patterns of targets, or of tenants as TOPIC/TENANT. Each match is limited separately, together with
+	// its retries. A redelivery topic has a limit of its own only under a name or pattern that ends in -redelivery.
 	// Default: none.
 	Topics []string `mapstructure:"topics"`
-	// Rate is the most records that the whole group sends to each of these topics in any period of the given length, such as
+	// Rate is the most records that the whole group sends to each of these in any period of the given length, such as
 	// 500/s or 100/15m. A number alone is per second.
 	// Default: 0.
 	Rate int `mapstructure:"rate" range:"1..1000000000" rate:"limit"`
@@ -39,16 +43,68 @@ func (l TargetLimit) String() string { return l.rate().String() }
 
 func (l TargetLimit) rate() notation.Rate { return notation.Rate{Count: l.Rate, Per: l.Period()} }
 
-// LimitFor returns the index of the first entry of Limits that matches a target, or -1.
-func (t *Targets) LimitFor(target string) int {
+// TargetPatterns returns those of Topics that name no tenant.
+func (l TargetLimit) TargetPatterns() []string {
+	return slices.DeleteFunc(slices.Clone(l.Topics), namesTenant)
+}
+
+func namesTenant(pattern string) bool {
+	_, _, ok := tenant.Split(pattern)
+	return ok
+}
+
+// forRedelivery reports whether a pattern of targets.limits gives redelivery topics a limit of their own.
+func forRedelivery(pattern string) bool {
+	topic, _, _ := tenant.Split(pattern)
+	return strings.HasSuffix(topic, redeliverySuffix)
+}
+
+// LimitsTenants reports whether any tenant has a rate.
+func (t *Targets) LimitsTenants() bool {
+	return slices.ContainsFunc(t.Limits, func(l TargetLimit) bool { return slices.ContainsFunc(l.Topics, namesTenant) })
+}
+
+// LimitFor returns the index of the first entry of Limits that matches a topic or a TOPIC/TENANT, or -1. For a topic that may be
+// a redelivery topic, use LimitOf.
+func (t *Targets) LimitFor(name string) int {
+	topic, id, _ := tenant.Split(name)
+	_, i := t.LimitOf(topic, topic, id)
+	return i
+}
+
+// LimitOf returns the index of the entry of Limits for a target, or for its tenant id unless that is empty, or -1. The records
+// count against the returned topic: the target, or its business topic.
+func (t *Targets) LimitOf(target, business, id string) (topic string, index int) {
+	return t.find(target, business, func(pattern string) bool {
+		if id == "" || pattern == "" {
+			return id == pattern
+		}
+		return delay.MatchGlob(pattern, id) || strings.Contains(id, "~") && tenant.Name([]byte(pattern)) == id
+	})
+}
+
+// LimitsTenantsOf reports whether any tenant of a target has a rate.
+func (t *Targets) LimitsTenantsOf(target, business string) bool {
+	_, i := t.find(target, business, func(pattern string) bool { return pattern != "" })
+	return i >= 0
+}
+
+func (t *Targets) find(target, business string, matchesTenant func(pattern string) bool) (topic string, index int) {
+	index = -1
 	for i := range t.Limits {
 		for _, pattern := range t.Limits[i].Topics {
-			if delay.MatchGlob(pattern, target) {
-				return i
+			topics, tenants, _ := tenant.Split(pattern)
+			own := target == business || forRedelivery(topics)
+			switch {
+			case !matchesTenant(tenants):
+			case own && delay.MatchGlob(topics, target):
+				return target, i
+			case !own && index < 0 && delay.MatchGlob(topics, business):
+				index = i // A later entry may still give the redelivery topic a limit of its own.
 			}
 		}
 	}
-	return -1
+	return business, index
 }
 
 // StateTopic returns the topic in which the group's members share which targets are paused. The default
@@ -88,7 +144,9 @@ func (c *Config) checkTargets(p *problems) {
 		if len(limit.Topics) == 0 {
 			p.add(path, "[]", "want at least one name or pattern")
 		}
-		p.checkGlobs(path, limit.Topics)
+		for j, pattern := range limit.Topics {
+			c.checkLimited(p, indexed(path, j), pattern)
+		}
 		path = indexed("targets.limits", i) + ".rate"
 		switch {
 		case limit.Per < 0 || limit.Per%time.Second != 0:
@@ -98,6 +156,25 @@ func (c *Config) checkTargets(p *problems) {
 		}
 	}
 	c.checkOwnTopic(p, "targets.state_topic", c.Targets.StateTopic)
+	switch header := c.Targets.TenantHeader; {
+	case strings.ContainsFunc(header, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }):
+		p.add("targets.tenant_header", header, "want the name of a header, without blanks")
+	case header != "" && delay.IsReserved(header):
+		p.add("targets.tenant_header", header, "want a header of your own, such as tenant: the scheduler reads or changes this one")
+	}
+}
+
+func (c *Config) checkLimited(p *problems, path, pattern string) {
+	topic, id, hasTenant := tenant.Split(pattern)
+	switch {
+	case !delay.ValidGlob(topic):
+		p.add(path, pattern, wantGlob)
+	case !hasTenant:
+	case strings.TrimSpace(id) == "":
+		p.add(path, pattern, fmt.Sprintf("want a tenant after the /, or %s/* for each tenant", topic))
+	case c.Targets.TenantHeader == "":
+		p.add(path, pattern, "a tenant's rate needs targets.tenant_header: set it to the header that names the tenant")
+	}
 }
 
 // checkOwnTopic validates the configured name of the state, progress or status topic. That topic must have no other use.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/tenant"
 )
 
 func TestFirstMatchingRateLimitApplies(t *testing.T) {
@@ -20,6 +21,56 @@ func TestFirstMatchingRateLimitApplies(t *testing.T) {
 	shown, err := build("f", []byte(c.Show()), nil)
 	require.NoError(t, err)
 	require.Equal(t, c.Targets, shown.Targets)
+}
+
+func TestLimitsMatchTenantsAndRetries(t *testing.T) {
+	long := strings.Repeat("x", 300)
+	c, err := build("f", []byte(`targets: {tenant_header: tenant, limits: [
+  {topics: [hooks/gold, "hooks/a/b, c: #d", hooks/`+long+`], rate: 1}, {topics: ["h*/*@example.com"], rate: 1}, {topics: ["hooks/*"], rate: 1},
+  {topics: ["*"], rate: 1}, {topics: ["*-audit-redelivery"], rate: 1}]}`), nil)
+	require.NoError(t, err)
+	require.NotContains(t, strings.Join(c.Warnings(), "\n"), "no effect")
+	for name, want := range map[string]int{
+		"hooks/gold": 0, "hooks/a/b, c: #d": 0, "hooks/" + tenant.Name([]byte(long)): 0, "hooks/" + tenant.Name([]byte(long+"y")): 2,
+		"hub/a.b@example.com": 1, "hooks/Gold": 2, "hooks/a/b c": 2, "hooks": 3, "mail/gold": -1,
+	} {
+		require.Equal(t, want, c.Targets.LimitFor(name), name)
+	}
+	of := func(target, id string) []any {
+		topic, i := c.Targets.LimitOf(target, "hooks", id)
+		return []any{topic, i}
+	}
+	require.Equal(t, []any{"hooks", 3}, of("hooks-billing-redelivery", ""))
+	require.Equal(t, []any{"hooks-audit-redelivery", 4}, of("hooks-audit-redelivery", ""))
+	require.Equal(t, []any{"hooks", 0}, of("hooks-audit-redelivery", "gold"))
+	require.True(t, c.Targets.LimitsTenantsOf("hooks-audit-redelivery", "hooks"))
+	require.False(t, c.Targets.LimitsTenantsOf("mail", "mail"))
+	shown, err := build("f", []byte(c.Show()), nil)
+	require.NoError(t, err)
+	require.Equal(t, c.Targets, shown.Targets)
+}
+
+func TestTenantAfterItsDefaultRateHasNoEffect(t *testing.T) {
+	c, err := build("f", []byte(`targets: {tenant_header: t, limits: [{topics: ["hooks/*"], rate: 1}, {topics: [hooks/gold], rate: 9}]}`), nil)
+	require.NoError(t, err)
+	warnings := strings.Join(c.Warnings(), "\n")
+	require.Contains(t, warnings, "targets.limits[1].topics[0] (hooks/...) has no effect")
+	require.NotContains(t, warnings, "gold")
+}
+
+func TestInvalidTenantSettingErrorNamesTheFix(t *testing.T) {
+	for text, want := range map[string]string{
+		`limits: [{topics: [a/b], rate: 5}]`:                  "needs targets.tenant_header",
+		`tenant_header: t, limits: [{topics: [a/], rate: 5}]`: "a/* for each tenant",
+		`tenant_header: t, limits: [{topics: [/b], rate: 5}]`: "want a legal topic name",
+		`tenant_header: " "`:                                  "without blanks",
+		`tenant_header: "tenant "`:                            "without blanks",
+		`tenant_header: ` + delay.HeaderTargetTopic:           "a header of your own",
+		`tenant_header: ` + delay.HeaderRetrySnoozes:          "a header of your own",
+	} {
+		_, err := build("f", []byte("targets: {"+text+"}"), nil)
+		require.ErrorContains(t, err, want, text)
+	}
 }
 
 func TestInvalidTargetSettingErrorNamesItsConfigKey(t *testing.T) {

@@ -98,10 +98,12 @@ func (c *Config) membershipTimeout() (time.Duration, string) {
 	return c.Group.SessionTimeout, "group.session_timeout"
 }
 
+const wantGlob = "want a legal topic name, in which * stands for any number of characters and ? for one"
+
 func (p *problems) checkGlobs(path string, patterns []string) {
 	for i, pattern := range patterns {
 		if !delay.ValidGlob(pattern) {
-			p.add(indexed(path, i), pattern, "want a legal topic name, in which * stands for any number of characters and ? for one")
+			p.add(indexed(path, i), pattern, wantGlob)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (o DevOptions) FileTopics(c *config.Config) []string {
 		names = slices.Concat(names, s.Topics, s.Targets.Allow)
 	}
 	for _, limit := range c.Targets.Limits {
-		names = append(names, limit.Topics...)
+		names = append(names, limit.TargetPatterns()...)
 	}
 	var topics []string
 	for _, name := range names {

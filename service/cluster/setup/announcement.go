@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/tenant"
 )
 
 // rulePrefix marks the keys in a member's JoinGroup metadata that hold the hash of a setting. The hashes must be equal
@@ -42,10 +43,13 @@ func AnnouncedTenants(rules map[string]string, c *config.Config) (supported, sam
 	return rules[tenantSetting] != "", rules[tenantSetting] == hashValues([]string{c.Targets.TenantHeader})
 }
 
-// LimitedPatterns returns the patterns of all rate limits as a member announces them. A list that is too long becomes *.
+// LimitedPatterns returns the topic patterns of all rate limits as a member announces them. A list that is too long becomes *.
 func LimitedPatterns(c *config.Config) (patterns []string) {
 	for _, limit := range c.Targets.Limits {
-		patterns = append(patterns, limit.Topics...)
+		for _, pattern := range limit.Topics {
+			topic, _, _ := tenant.Split(pattern)
+			patterns = append(patterns, topic)
+		}
 	}
 	slices.Sort(patterns)
 	patterns = slices.Compact(patterns)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/fnv"
+	"sync"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
@@ -18,6 +19,8 @@ type Sources struct {
 	config   *config.Config
 	byConfig map[*config.Source]scheduler.Source
 	Guards   []*retry.Breaker // the circuit breakers of all sources
+
+	businesses sync.Map // has a key for each known business topic
 }
 
 // NewSources builds the rules, retry policy and circuit breaker of each configured source.
@@ -46,6 +49,7 @@ func NewSources(c *config.Config) (*Sources, error) {
 		source.Fingerprint = fingerprint(c, src, policy)
 		s.byConfig[src] = source
 	}
+	s.addConfigured()
 	return s, nil
 }
 
