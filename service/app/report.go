@@ -15,9 +15,11 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/figures"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/monitor"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/deadletter"
 )
@@ -31,12 +33,13 @@ type reporter struct {
 	app    *App
 	writer *status.Writer
 	host   string
+	mask   tenant.Mask
 	behind atomic.Pointer[string] // which topics the dead-letter store has not read to their end; nil: none
 	urgent string                 // the health, membership and pauses last seen; a change triggers a report at once
 }
 
 func newReporter(a *App) *reporter {
-	r := &reporter{app: a}
+	r := &reporter{app: a, mask: setup.TenantMask(a.config)}
 	r.host, _ = os.Hostname() // Without a host name, the process is known by its id.
 	r.writer = status.NewWriter(a.config, r, a.log, a.registry)
 	return r
@@ -113,6 +116,30 @@ func (r *reporter) Report() *status.Report {
 	}
 	if p := a.parts.Load(); p != nil {
 		p.describe(report)
+		report.Tenants = r.tenants(p)
+	}
+	return report
+}
+
+// tenants returns the largest backlogs of tenants. A retry counts under its business topic, as it does for a pause.
+func (r *reporter) tenants(p *parts) *status.TenantReport {
+	targets := &r.app.config.Targets
+	if targets.TenantHeader == "" {
+		return nil
+	}
+	largest := p.scheduler.TenantBacklogs(status.MaxTenants + 1)
+	report := &status.TenantReport{More: len(largest) > status.MaxTenants}
+	pauses := p.targets.Decisions().Tenants
+	for _, own := range largest[:min(len(largest), status.MaxTenants)] {
+		b := status.TenantBacklog{Target: p.sources.BusinessOf(own.Target), Tenant: own.Tenant, Waiting: own.Waiting}
+		b.Paused = pauses.Paused(b.Target, b.Tenant)
+		if i := targets.LimitFor(b.Name()); i >= 0 && b.Tenant != "" {
+			b.Limit = targets.Limits[i].String()
+		}
+		if r.mask {
+			b = b.Digested()
+		}
+		report.Largest = append(report.Largest, b)
 	}
 	return report
 }
