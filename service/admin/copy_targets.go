@@ -14,6 +14,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -148,19 +149,22 @@ func (k *copier) planTargets(ctx context.Context) ([]state.Entry, error) {
 func (k *copier) planPauses(from, to targetState) (entries []state.Entry) {
 	targets := slices.Concat(slices.Collect(maps.Keys(from.changes)), slices.Collect(maps.Keys(to.changes)))
 	slices.Sort(targets)
+	mask := setup.TenantMask(k.to)
 	for _, target := range slices.Compact(targets) {
+		topic, _, _ := tenant.Split(target)
+		shown := mask.Joined(target)
 		old := from.changes[target]
 		own := to.changes[target]
 		coversOthers := old.Pause != nil && old.Pause.Redelivery
 		switch {
-		case reflect.DeepEqual(old.Pause, own.Pause), !k.permits(target) && !coversOthers:
+		case reflect.DeepEqual(old.Pause, own.Pause), !k.permits(topic) && !coversOthers:
 		case old.Timestamp <= own.Timestamp:
-			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: target, Action: ActionKeep, Pause: own.Pause})
+			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: shown, Action: ActionKeep, Pause: own.Pause})
 		case old.Pause == nil:
-			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: target, Action: ActionResume})
+			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: shown, Action: ActionResume})
 			entries = append(entries, old)
 		default:
-			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: target, Action: ActionPause, Pause: old.Pause})
+			k.plan.Targets = append(k.plan.Targets, CopiedTarget{Name: shown, Action: ActionPause, Pause: old.Pause})
 			entries = append(entries, old)
 		}
 	}

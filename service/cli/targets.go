@@ -16,10 +16,12 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/safejson"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/cli/command"
 	"delay-scheduler/service/cli/terminal"
+	"delay-scheduler/service/cluster/status"
 	"delay-scheduler/service/targets"
 )
 
@@ -46,7 +48,8 @@ func newTargetsList() *cobra.Command {
 		Long: `Show the targets that have pending records, fail, are paused or match targets.limits, and the
 business topics of the sources. Pauses are read from Kafka, and rate limits from this command's
 configuration. Backlogs and failures cover the whole group. They come from the members' reports, as
-in "scheduler status", and are left out if no scheduler reports.
+in "scheduler status", and are left out if no scheduler reports. The table has the 20 tenants that
+were paused last, and -o csv or -o json has them all.
 
 The exit code is 1 if a pause is not in force, and 3 if the ACLs hide the pauses.`,
 		Example: `  scheduler targets list -c scheduler.yaml
@@ -80,6 +83,9 @@ The exit code is 1 if a pause is not in force, and 3 if the ACLs hide the pauses
 			return cmp.Or(printTargetsCSV(c.OutOrStdout(), list), targetsExit(list))
 		}
 		if err := printTargets(c.OutOrStdout(), list); err != nil {
+			return err
+		}
+		if err := printPausedTenants(c.OutOrStdout(), list.PausedTenants); err != nil {
 			return err
 		}
 		return cmp.Or(printTenantBacklogs(c.OutOrStdout(), list.TenantBacklogs, command.Line(c)), targetsExit(list))
@@ -119,6 +125,9 @@ func printTargetsCSV(w io.Writer, list targets.List) error {
 			pause = []string{terminal.CSVTime(p.Since), p.By, p.Reason}
 		}
 		rows = append(rows, slices.Concat([]string{t.Name, targetState(list, t), t.Limit}, backlog, pause))
+	}
+	for _, t := range list.PausedTenants {
+		rows = append(rows, []string{t.Name(), "paused", "", "", "", terminal.CSVTime(t.Pause.Since), t.Pause.By, t.Pause.Reason})
 	}
 	return terminal.CSV(w, []string{"target", "state", "rate", "pending", "due", "since", "by", "reason"}, rows)
 }
@@ -174,11 +183,29 @@ func printTargets(w io.Writer, list targets.List) error {
 	return terminal.Lines(w, failures...)
 }
 
+// printPausedTenants quotes the names, so that any of them can be copied into a command.
+func printPausedTenants(w io.Writer, all []status.PausedTenant) error {
+	const most = 20
+	if len(all) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, t := range all[:min(len(all), most)] {
+		rows = append(rows, []string{notation.ShellQuote(t.Name()), terminal.Timestamp(t.Pause.Since), cmp.Or(t.Pause.By, "-"), cmp.Or(t.Pause.Reason, "-")})
+	}
+	fmt.Fprintln(w)
+	err := terminal.Table(w, []string{"PAUSED TENANT", "SINCE", "BY", "REASON"}, rows)
+	if err != nil || len(all) <= most {
+		return err
+	}
+	return terminal.Lines(w, "and "+human.Count(len(all)-most)+" more (-o csv lists them all)")
+}
+
 func newTargetsPause() *cobra.Command {
 	var r targets.Request
 	c := &cobra.Command{
-		Use:   "pause TARGET",
-		Short: "Stop sending to a target until it is resumed",
+		Use:   "pause TARGET[/TENANT]",
+		Short: "Stop sending to a target, or for one tenant, until it is resumed",
 		Long: `Stop every member from sending to a target. Its records wait in their sources, where they can still
 expire or be deleted by retention. Records that are already in flight are delivered. Replays to the
 target stop too.
@@ -187,12 +214,16 @@ The retries of one consumer group go to TARGET-GROUP-redelivery. --redelivery pa
 well, including any that is created later. Without it they keep running, and a warning names them.
 A dead-letter topic, or a topic that no source may send to, cannot be paused.
 
+TARGET/TENANT pauses one tenant with its retries, and replays skip its dead letters. Every member
+needs targets.tenant_header. The pauses of a target and of its tenants are independent.
+
 The pause is stored in the state topic (targets.state_topic), which the first pause creates. It
 survives restarts and never expires. "targets list" shows its --by and --reason.
 
 The exit code is 1 if a member does not confirm the pause within --wait. It stays stored.`,
 		Example: `  scheduler targets pause orders -c scheduler.yaml
-  scheduler targets pause orders -c scheduler.yaml --redelivery --reason migration -o json`,
+  scheduler targets pause orders -c scheduler.yaml --redelivery --reason migration -o json
+  scheduler targets pause hooks/acme -c scheduler.yaml --reason unpaid`,
 	}
 	command.ByFlag(c, &r.By)
 	c.Flags().StringVar(&r.Reason, "reason", "", "why the target is paused, shown by targets list")
@@ -201,10 +232,11 @@ The exit code is 1 if a member does not confirm the pause within --wait. It stay
 
 func newTargetsResume() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "resume TARGET",
+		Use:   "resume TARGET[/TENANT]",
 		Short: "Send to a paused target again",
 		Long: `End a pause. The records that became due meanwhile are sent at once, unless targets.limits caps the
-target's rate. Its redelivery topics stay paused unless you pass --redelivery.
+target's rate. Its redelivery topics stay paused unless you pass --redelivery. Its paused tenants
+stay paused until you resume each as TARGET/TENANT.
 
 The exit code is 1 if a member does not confirm the change within --wait. It stays stored.`,
 		Example: `  scheduler targets resume orders -c scheduler.yaml`,
@@ -245,7 +277,7 @@ func targetChange(c *cobra.Command, r *targets.Request, do func(*targets.Service
 			err = safejson.Encode(c.OutOrStdout(), change)
 		} else {
 			text := describeTargetChange(change, cfg.StateTopic())
-			if r.Redelivery {
+			if r.Redelivery && !r.IsTenant() {
 				text += "\nredelivery topics included: " + cmp.Or(targets.Names(change.RedeliveryNames()), "none exists yet")
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), terminal.EscapeLines(text))

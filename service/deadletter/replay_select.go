@@ -117,6 +117,9 @@ func (d *storeOperations) review(ctx context.Context, r Request, p *Plan) error 
 	if err != nil {
 		return fmt.Errorf("plan a replay: %w", err)
 	}
+	if v.paused, err = d.cluster.pausedTenants(ctx); err != nil {
+		return err
+	}
 	v.readSample(ctx, d.cluster, p.Total)
 	v.markLarge(ctx, &d.cluster)
 	p.StaleCounts = v.skipped()

@@ -18,18 +18,22 @@ const (
 	staleExpired Staleness = iota + 1
 	// staleNamed is a named record that never fell due. A cancel or replacement since its refusal has not reached the dead letter.
 	staleNamed
+	// tenantPaused is skipped and counted like the stale kinds, but also with Request.Stale.
+	tenantPaused
 )
 
 // staleNotes has the Skip.Why of each Staleness.
 var staleNotes = map[Staleness]string{
 	staleExpired: "it has expired: discard it, or send it with scheduler dlq replay --stale",
 	staleNamed:   "it has a name, and may have been cancelled or replaced since (see scheduler history): discard it, or send it with scheduler dlq replay --stale",
+	tenantPaused: "its tenant was paused: replay it after scheduler targets resume",
 }
 
-// StaleCounts counts the dead letters that a replay skips, because it lacks Request.Stale.
+// StaleCounts counts the dead letters that a replay skips because it lacks Request.Stale, or because their tenant is paused.
 type StaleCounts struct {
 	Expired int64 `json:"expired,omitempty"`
 	Named   int64 `json:"named,omitempty"` // they never fell due, and may have been cancelled or replaced by name
+	Paused  int64 `json:"paused,omitempty"`
 }
 
 // Count adds n dead letters of one kind.
@@ -39,11 +43,16 @@ func (c *StaleCounts) Count(kind Staleness, n int64) {
 		c.Expired += n
 	case staleNamed:
 		c.Named += n
+	case tenantPaused:
+		c.Paused += n
 	}
 }
 
-// Stale returns the number of both kinds.
+// Stale returns the number of those that Request.Stale would send.
 func (c StaleCounts) Stale() int64 { return c.Expired + c.Named }
+
+// Unsent returns the number of all kinds.
+func (c StaleCounts) Unsent() int64 { return c.Stale() + c.Paused }
 
 // staleness judges a dead letter that is replayed now. It also returns until when it can be replayed in time, in epoch ms.
 func (t Target) staleness(rec *delay.Record, now time.Time) (_ Staleness, until int64) {
@@ -76,18 +85,23 @@ func (s *sender) skipExpired(ctx context.Context, b *replayBatch) error {
 		return nil
 	}
 	now := s.opts.Now().UnixMilli()
-	late := map[int]string{}
+	return s.skipWhere(ctx, b, staleExpired, func(i int) bool { return now > b.letters[i].until })
+}
+
+// skipWhere removes the records at the matching indexes from a batch, and records them as skipped.
+func (s *sender) skipWhere(ctx context.Context, b *replayBatch, kind Staleness, matches func(i int) bool) error {
+	found := map[int]string{}
 	for i := range b.letters {
-		if now > b.letters[i].until {
-			late[i] = ""
+		if matches(i) {
+			found[i] = ""
 		}
 	}
-	if len(late) == 0 {
+	if len(found) == 0 {
 		return nil
 	}
-	skips := b.reject(late)
+	skips := b.reject(found)
 	for i := range skips {
-		skips[i] = staleSkip(skips[i].Position, staleExpired)
+		skips[i] = staleSkip(skips[i].Position, kind)
 	}
 	return s.recordSkips(ctx, b.log, skips)
 }

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/wait"
 )
 
@@ -20,9 +21,14 @@ type Controls interface {
 	Read(ctx context.Context) (TargetRules, error)
 	// Unread returns a warning for each target topic that no consumer group reads, and for each lookup that failed.
 	Unread(ctx context.Context, targets []string) []string
+	// PausedTenants reads which records belong to paused tenants.
+	PausedTenants(ctx context.Context) (TenantFilter, error)
 	// Throttle returns a new Throttle for one replay. The caller must close it.
 	Throttle() Throttle
 }
+
+// TenantFilter reports whether a record belongs to a paused tenant of its target. It is nil if no tenant is paused.
+type TenantFilter = func(target string, headers []delay.Header) bool
 
 // TargetRules describes the pauses and rate limits of targets.
 type TargetRules interface {
@@ -43,6 +49,8 @@ type Throttle interface {
 	Settle()
 	// Current returns the pauses and rate limits that Take currently applies.
 	Current() TargetRules
+	// PausedTenants returns which records belong to paused tenants now.
+	PausedTenants(ctx context.Context) (TenantFilter, error)
 	Close()
 }
 
@@ -77,6 +85,29 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	p.Warnings = append(p.Warnings, warnings...)
 	p.warnOfUnreadTargets(ctx, c)
 	return nil
+}
+
+func (c Cluster) pausedTenants(ctx context.Context) (TenantFilter, error) {
+	if c.Controls == nil {
+		return nil, nil
+	}
+	paused, err := c.Controls.PausedTenants(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("check for paused tenants: %w", brokerError{err})
+	}
+	return paused, nil
+}
+
+// skipPaused removes the records of paused tenants from a batch. They cannot wait, because the other tenants' are behind them.
+func (s *sender) skipPaused(ctx context.Context, b *replayBatch) error {
+	if s.throttle == nil {
+		return nil
+	}
+	paused, err := s.throttle.PausedTenants(ctx)
+	if paused == nil || err != nil {
+		return err
+	}
+	return s.skipWhere(ctx, b, tenantPaused, func(i int) bool { return paused(b.records[i].Topic, b.records[i].Headers) })
 }
 
 // addWarnings appends new warnings to a list, without duplicates and up to maxWarnings in total. It copies the list instead of

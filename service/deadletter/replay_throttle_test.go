@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/delay"
 )
 
 // fakeControls lets a record through to the target a one second after the last one's outcome, and can pause it.
@@ -18,6 +20,7 @@ type fakeControls struct {
 	next     time.Time
 	taken    bool
 	open     int
+	tenants  func() TenantFilter
 }
 
 func (c *fakeControls) Read(context.Context) (TargetRules, error) { return c, nil }
@@ -28,6 +31,13 @@ func (c *fakeControls) Close()                                    { c.open-- }
 func (c *fakeControls) Throttle() Throttle {
 	c.open++
 	return c
+}
+
+func (c *fakeControls) PausedTenants(context.Context) (TenantFilter, error) {
+	if c.tenants == nil {
+		return nil, nil
+	}
+	return c.tenants(), nil
 }
 
 func (c *fakeControls) Paused(target string) string {
@@ -168,5 +178,32 @@ func TestReplayStopsRetryingWhenTargetIsPaused(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "a is paused", r.Why)
 		require.Empty(t, w.brokers.values("a"))
+	})
+}
+
+func TestReplaySkipsTenantThatIsPausedWhileItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newReplayEnv()
+		for i := 1; i < 11; i++ {
+			rec := &w.brokers.letters["a-dlq"][0][i]
+			rec.Headers = append(rec.Headers, delay.Header{Key: []byte("tenant"), Value: []byte("acme")})
+		}
+		for i := range w.brokers.letters["a-dlq"][1] {
+			w.brokers.letters["a-dlq"][1][i].Headers[0].Value = []byte("b")
+		}
+		p, c := w.controlled()
+		began := time.Now()
+		c.tenants = func() TenantFilter {
+			if time.Since(began) < time.Second/2 { // The first of acme's records is waiting for the limit then.
+				return nil
+			}
+			return func(_ string, headers []delay.Header) bool { return delay.Find(headers, "tenant") != nil }
+		}
+		done, err := p.Replay(t.Context(), Request{Stale: true}, nil)
+		require.NoError(t, err)
+		require.Equal(t, ReplayDone, done.State)
+		require.Equal(t, []string{"a-dlq/0/0"}, w.brokers.values("a"))
+		require.Equal(t, map[State]int{Replayed: 10, Open: 10}, w.journal.states())
+		require.Less(t, time.Since(began), 2*time.Second, "skipped records do not wait for the limit")
 	})
 }

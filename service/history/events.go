@@ -358,6 +358,7 @@ const (
 	WaitTime      Wait = "time"
 	WaitHold      Wait = "hold"
 	WaitPause     Wait = "pause"
+	WaitTenant    Wait = "tenant_pause"
 	WaitScheduler Wait = "scheduler"
 	WaitTarget    Wait = "failing_target"
 	WaitBreaker   Wait = "circuit_breaker"
@@ -407,6 +408,10 @@ func WaitOfDue(t targets.Target, isRetry bool, members int) (Wait, string) {
 		return WaitTarget, join(": ", "possibly for "+t.Name+", of which some partitions are failing", reported.LastError)
 	case reported.Failure == targets.FailureBreaker && isRetry:
 		return WaitBreaker, "for the open circuit breaker of " + t.Name
+	case t.PausedTenants > 0 && t.Limit != "":
+		return WaitTenant, "possibly for a pause of its tenant, or for the rate limit of " + t.Name + ", " + t.Limit
+	case t.PausedTenants > 0:
+		return WaitTenant, "possibly for a pause of its tenant (see scheduler targets list)"
 	case t.Limit != "" && reported.Limited > 0:
 		return WaitLimit, "for the rate limit of " + t.Name + ", " + t.Limit
 	case t.Limit != "":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
@@ -22,6 +24,10 @@ type pauseHistory struct {
 	pauses  state.Pauses
 	resumes map[string]state.Resume
 	err     error // why it is unknown
+
+	sources *setup.Sources
+	// tenantsUntil says for each business topic until when any of its tenants was paused, in epoch ms.
+	tenantsUntil map[string]int64
 }
 
 func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
@@ -33,11 +39,27 @@ func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
 	h.pauses = decisions.Pauses
 	h.resumes = decisions.Resumes
 	h.err = err
+	h.sources = s.sources
+	h.tenantsUntil = tenantsPausedUntil(decisions)
 	unused := errors.Is(h.err, state.ErrHidden) && s.config.Targets.StateTopic == ""
 	if unused || errors.Is(h.err, connection.ErrUnknownTopic) {
 		h.err = nil
 	}
 	return h
+}
+
+func tenantsPausedUntil(d state.Decisions) map[string]int64 {
+	until := map[string]int64{}
+	for target, resume := range d.Resumes {
+		if topic, _, isTenant := tenant.Split(target); isTenant {
+			until[topic] = max(until[topic], resume.At.UnixMilli())
+		}
+	}
+	counts, _ := d.Tenants.Counts()
+	for topic := range counts {
+		until[topic] = math.MaxInt64
+	}
+	return until
 }
 
 // count notes a dropped record that may have been waiting for a pause or a rate limit at dropBefore.
@@ -50,6 +72,8 @@ func (h pauseHistory) count(n *HeldCount, target string, e entry, dropBefore int
 		n.paused.add(pausedTarget{target, "that fell due during its pause, and so were never sent"}, record)
 	case resumed && resume.At.UnixMilli() >= dropBefore:
 		n.paused.add(pausedTarget{target, "that may have waited for its pause, which ended only later"}, record)
+	case h.tenantsUntil[h.sources.BusinessOf(target)] >= dropBefore:
+		n.paused.add(pausedTarget{target, "that may have waited for a pause of their tenant"}, record)
 	case limit >= 0:
 		n.limited.add(target, h.targets.Limits[limit], dropBefore, record)
 	}
@@ -115,7 +139,7 @@ func (s *Service) WarnOfPauses(ctx context.Context, dropBefore map[delay.Positio
 	switch {
 	case history.err != nil:
 		return []string{pausesUnknown(history.err)}
-	case len(history.pauses) == 0 && len(history.resumes) == 0 && len(history.targets.Limits) == 0:
+	case len(history.pauses)+len(history.resumes)+len(history.tenantsUntil)+len(history.targets.Limits) == 0:
 		return nil
 	}
 	counts, err := s.countHeld(ctx, dropBefore, history)

@@ -42,7 +42,7 @@ func TestOpenAPIMatchesServer(t *testing.T) {
 		"Miss": pending.Miss{}, "Seen": pending.Seen{}, "History": history.Timeline{}, "HistoryEvent": history.Event{}, "HistoryGap": history.Gap{},
 		"DeleteSchedule": confirmedRequest{}, "TriggerSchedule": triggerRequest{},
 		"MatchingSchedules": pending.Schedules{}, "MatchingSchedule": pending.Schedule{}, "ScheduleRuns": pending.Runs{},
-		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{},
+		"TargetChange": targets.Change{}, "TargetPreview": targetPreview{}, "TargetStatus": targets.Status{}, "PausedTenant": status.PausedTenant{},
 		"GroupStatus": verdict.Document{}, "GroupProblem": verdict.ProblemDocument{}, "GroupProblemPart": verdict.Part{}, "GroupTotals": verdict.Totals{},
 		"GroupActivity": verdict.Activity{}, "Lateness": verdict.Lateness{}, "GroupDue": verdict.Due{}, "DueRange": verdict.Range{},
 		"GroupTarget": verdict.Target{}, "GroupMember": verdict.MemberDocument{}, "TenantBacklog": status.TenantBacklog{},

@@ -15,6 +15,7 @@ import (
 type resumeRequest struct {
 	operator
 
+	Tenant     *string `json:"tenant,omitempty"`
 	Wait       *string `json:"wait,omitempty"`
 	Redelivery bool    `json:"redelivery,omitempty"`
 }
@@ -62,7 +63,10 @@ func (b *pauseRequest) parse(target string) (targets.Request, error) {
 	wait, err := parseWait("wait", b.Wait)
 	wrong := []error{b.validate(), err}
 	if !delay.ValidTopic(target) {
-		wrong = append(wrong, fmt.Errorf("the target %.60q is not a topic name: name one topic", target))
+		wrong = append(wrong, fmt.Errorf("the target %.60q is not a topic name: name one topic, and a tenant in the field tenant", target))
+	} else if b.Tenant != nil {
+		target, err = targets.ParseTarget(target + "/" + *b.Tenant)
+		wrong = append(wrong, err)
 	}
 	if len(b.Reason) > state.MaxText {
 		wrong = append(wrong, fmt.Errorf("reason: has %d bytes, must have at most %d", len(b.Reason), state.MaxText))

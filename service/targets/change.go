@@ -4,14 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"go.uber.org/zap"
 
-	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/cluster/topicadmin"
@@ -24,17 +26,20 @@ var ErrInvalid = errors.New("invalid request")
 // session timeout.
 const DefaultWait = 20 * time.Second
 
-// Request asks to pause or resume a target.
+// Request asks to pause or resume a target, or one of its tenants.
 type Request struct {
-	Target string
+	Target string // TOPIC or TOPIC/TENANT
 	Reason string // stored with a pause
 	By     string // the operator's name, for the log
 	// Redelivery also pauses or resumes the target's redelivery topics, through which retries return to one consumer group. A
-	// pause then also covers redelivery topics that are created later.
+	// pause then also covers redelivery topics that are created later. A tenant's pause always covers them.
 	Redelivery bool
 	// Wait is how long members have to confirm the change; 0 means DefaultWait.
 	Wait time.Duration
 }
+
+// IsTenant reports whether the request names a tenant.
+func (r *Request) IsTenant() bool { return strings.Contains(r.Target, "/") }
 
 // Change is the result of a pause or resume, once it is stored in Kafka.
 type Change struct {
@@ -67,7 +72,10 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 	var c Change
 	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err == nil {
-		_, err = s.plan(r, r.pause(), exists, nil) // Reject an invalid request before creating the state topic.
+		_, err = s.planAny(r, r.pause(), exists, state.Decisions{}) // Reject an invalid request before creating the state topic.
+	}
+	if err == nil {
+		err = s.requireTenantSupport(ctx, r)
 	}
 	if err == nil {
 		err = s.prepareTopic(ctx)
@@ -76,7 +84,7 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 		c, err = s.change(ctx, r, r.pause(), exists)
 	}
 	if err != nil {
-		return c, fmt.Errorf("pause %s: %w", r.Target, err)
+		return c, fmt.Errorf("pause %s: %w", s.shown(r.Target), err)
 	}
 	return c, nil
 }
@@ -95,7 +103,7 @@ func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
 		c, err = s.change(ctx, r, nil, exists)
 	}
 	if err != nil {
-		return c, fmt.Errorf("resume %s: %w", r.Target, err)
+		return c, fmt.Errorf("resume %s: %w", s.shown(r.Target), err)
 	}
 	return c, nil
 }
@@ -108,9 +116,11 @@ func (r *Request) validate() error {
 	if r.Wait <= 0 {
 		r.Wait = DefaultWait
 	}
-	if !delay.ValidTopic(r.Target) {
-		return fmt.Errorf("%w: the target %q is not a topic name: name one topic, with at most 249 letters, digits, dots, _ and -", ErrInvalid, r.Target)
+	target, err := ParseTarget(r.Target)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+	r.Target = target
 	for _, text := range [][2]string{{"reason", r.Reason}, {"operator name", r.By}} {
 		if len(text[1]) > state.MaxText || !utf8.ValidString(text[1]) {
 			return fmt.Errorf("%w: the %s must be UTF-8 text of at most %d bytes", ErrInvalid, text[0], state.MaxText)
@@ -149,25 +159,25 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 		return Change{}, err
 	}
 	var warnings []string
-	pauses, err := s.topic.Pauses(ctx)
+	stored, err := s.topic.Decisions(ctx)
 	switch {
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
-		pauses = state.Pauses{}
 		warnings = []string{"pauses are not shown: " + err.Error()}
-	case errors.Is(err, connection.ErrUnknownTopic):
-		pauses = state.Pauses{}
-	case err != nil:
+	case err != nil && !errors.Is(err, connection.ErrUnknownTopic):
 		return Change{}, err
 	}
 	var pause *state.Pause
 	if paused {
 		pause = r.pause()
 	}
-	e, err := s.plan(r, pause, exists, pauses)
+	e, err := s.planAny(r, pause, exists, stored)
+	if err == nil && paused {
+		err = s.requireTenantSupport(ctx, r)
+	}
 	if err != nil {
 		return Change{}, err
 	}
-	c := s.outcome(r, &e, exists, pauses)
+	c := s.outcome(r, &e, exists, stored)
 	c.Warnings = append(warnings, c.Warnings...)
 	return c, nil
 }
@@ -177,17 +187,17 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exists map[string]bool) (Change, error) {
 	reader, err := s.topic.Open(ctx)
 	if pause == nil && errors.Is(err, connection.ErrUnknownTopic) {
-		return Change{Target: s.target(r.Target, exists[r.Target], nil), InEffect: true}, nil
+		return Change{Target: s.outcome(r, &edit{}, exists, state.Decisions{}).Target, InEffect: true}, nil
 	}
 	if err != nil {
 		return Change{}, err
 	}
 	defer reader.Close()
-	pauses := state.Pauses{}
-	if err := reader.Load(ctx, func(e state.Entry) { pauses.Apply(e) }); err != nil {
+	stored := state.NewDecisions()
+	if err := reader.Load(ctx, stored.Apply); err != nil {
 		return Change{}, err
 	}
-	e, err := s.plan(r, pause, exists, pauses)
+	e, err := s.planAny(r, pause, exists, stored)
 	if err != nil {
 		return Change{}, err
 	}
@@ -195,32 +205,48 @@ func (s *Service) change(ctx context.Context, r Request, pause *state.Pause, exi
 	defer writer.Close()
 	var entry state.Entry
 	for _, entry = range e.entries {
-		log := s.log.With(zap.String("target", entry.Target), zap.Bool("paused", entry.Pause != nil), zap.String("by", r.By), zap.String("reason", r.Reason))
+		log := s.log.With(zap.String("target", s.shown(entry.Target)), zap.Bool("paused", entry.Pause != nil), zap.String("by", r.By), zap.String("reason", r.Reason))
 		if entry.Offset, err = writer.Write(ctx, entry); err != nil {
 			log.Warn("target change not acknowledged") // The change may have been stored anyway, so log it.
 			return Change{}, err
 		}
 		log.Info("target change stored", zap.Int64("offset", entry.Offset))
 	}
-	c := s.outcome(r, &e, exists, pauses)
+	c := s.outcome(r, &e, exists, stored)
 	limited, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
 	s.confirm(limited, reader, entry, &c) // Members apply entries in order, so confirming the last one confirms all.
 	return c, nil
 }
 
-// outcome applies the pauses and resumes in the edit e to pauses, and returns a Change with the target's resulting state.
-func (c catalog) outcome(r Request, e *edit, exists map[string]bool, pauses state.Pauses) Change {
-	for _, entry := range e.entries {
-		pauses.Apply(entry)
+// planAny returns the entries to write for a pause of a target or a tenant, or for a resume if pause is nil.
+func (c catalog) planAny(r Request, pause *state.Pause, exists map[string]bool, stored state.Decisions) (edit, error) {
+	if r.IsTenant() {
+		return c.planTenant(r, pause, stored.Tenants)
 	}
-	change := Change{Target: c.target(r.Target, exists[r.Target], pauses), Changed: e.changed}
+	return c.plan(r, pause, exists, stored.Pauses)
+}
+
+// outcome applies the pauses and resumes in the edit e to stored, and returns a Change with the target's resulting state.
+func (c catalog) outcome(r Request, e *edit, exists map[string]bool, stored state.Decisions) Change {
+	for _, entry := range e.entries {
+		stored.Apply(entry)
+	}
+	change := Change{Target: c.target(r.Target, exists[r.Target], stored.Pauses)}
+	if r.IsTenant() {
+		change = c.tenantOutcome(r, exists, stored)
+	}
+	change.Changed = e.changed
 	for _, name := range e.redelivery {
-		change.Redelivery = append(change.Redelivery, c.target(name, exists[name], pauses))
+		change.Redelivery = append(change.Redelivery, c.target(name, exists[name], stored.Pauses))
 	}
 	if change.Target.Paused && !change.Target.Exists {
-		change.Warnings = append(change.Warnings, fmt.Sprintf("there is no topic %s, or access to it is denied: check the name", r.Target))
+		topic, _, _ := tenant.Split(r.Target)
+		change.Warnings = append(change.Warnings, fmt.Sprintf("there is no topic %s, or access to it is denied: check the name", topic))
 	}
-	change.Warnings = append(change.Warnings, e.warnings(r, change.Target.Paused, pauses)...)
+	if n := stored.Tenants.Count(r.Target); n > 0 && !change.Target.Paused {
+		change.Warnings = append(change.Warnings, fmt.Sprintf("%s still has %s (see scheduler targets list)", r.Target, human.Plural(n, "paused tenant")))
+	}
+	change.Warnings = append(change.Warnings, e.warnings(r, change.Target.Paused, stored.Pauses)...)
 	return change
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"delay-scheduler/service/cluster/inspect"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -28,7 +29,7 @@ func (s *Service) confirm(ctx context.Context, reader *state.Reader, written sta
 	}
 	var err error
 	for err == nil && ctx.Err() == nil && !c.InEffect && !reverted {
-		err = s.countConfirmed(ctx, confirmed, written.Pause != nil, c)
+		err = s.countConfirmed(ctx, confirmed, written, c)
 		if err != nil || c.InEffect {
 			break
 		}
@@ -49,9 +50,9 @@ func (s *Service) confirm(ctx context.Context, reader *state.Reader, written sta
 	}
 }
 
-// countConfirmed updates c with the group's members that have and have not confirmed. A member of an old
-// version never confirms a pause, and need not confirm a resume.
-func (s *Service) countConfirmed(ctx context.Context, confirmed map[string]bool, pause bool, c *Change) error {
+// countConfirmed updates c with the group's members that have and have not confirmed. A member that ignores
+// such pauses never confirms one, and need not confirm a resume.
+func (s *Service) countConfirmed(ctx context.Context, confirmed map[string]bool, written state.Entry, c *Change) error {
 	group, err := inspect.StableGroup(ctx, s.topic.Admin, s.config.Group.ID)
 	if err != nil {
 		return err
@@ -59,7 +60,11 @@ func (s *Service) countConfirmed(ctx context.Context, confirmed map[string]bool,
 	c.Confirmed = 0
 	c.Unconfirmed = nil
 	for _, m := range group.Members {
-		if confirmed[m.ID] || !pause && !m.Subscription.Upgraded {
+		obeys := m.Subscription.Upgraded
+		if written.IsTenant() {
+			_, obeys = setup.AnnouncedTenants(m.Subscription.Rules, s.config)
+		}
+		if written.Pause == nil && !obeys || confirmed[m.ID] && obeys {
 			c.Confirmed++
 		} else {
 			c.Unconfirmed = append(c.Unconfirmed, m.Name())

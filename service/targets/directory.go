@@ -58,7 +58,7 @@ func NewDirectory(m *Member, sources *setup.Sources) *Directory {
 func (s *Service) Directory() *Directory {
 	var (
 		mu       sync.Mutex // guards what follows, and is held during a read
-		pauses   state.Pauses
+		stored   state.Decisions
 		warnings []string
 		err      error
 		readAt   time.Time
@@ -69,10 +69,10 @@ func (s *Service) Directory() *Directory {
 		if time.Since(readAt) > maxAge {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pausesTimeout) // Other callers share the result.
 			defer cancel()
-			pauses, warnings, err = s.readPauses(ctx)
+			stored, warnings, err = s.readPauses(ctx)
 			readAt = time.Now()
 		}
-		return pauses, slices.Clone(warnings), err
+		return stored.Pauses, slices.Clone(warnings), err
 	}
 	return &Directory{catalog: s.catalog, topic: s.topic, pauses: read}
 }

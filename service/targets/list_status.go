@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/status"
 )
 
@@ -19,7 +20,8 @@ func (s *Service) ListWith(ctx context.Context, v *status.View, trusted bool) (L
 		reported[t.Name] = StatusOf(t, trusted)
 		names = append(names, t.Name)
 	}
-	list, err := s.List(ctx, names...)
+	list, tenants, err := s.list(ctx, names)
+	list.PausedTenants = status.PausedTenants(tenants, setup.TenantMask(s.config) || v.TenantMask(trusted))
 	list.Note = note
 	if known {
 		list.TenantBacklogs = v.TenantBacklogs(trusted)

@@ -170,6 +170,8 @@ func (s *Service) prepareResume(ctx context.Context, target string, exists map[s
 func (m *Member) undecided() []preflight.PreviousState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	stored := m.Decisions()
+	stored.Resumes = m.resumes
 	// WatchPrevious logs unreadable pauses. Most such groups have paused nothing, and no command could end the warning.
-	return slices.DeleteFunc(inspect.Undecided(m.previous, m.Pauses(), m.resumes), func(s preflight.PreviousState) bool { return s.Err != "" })
+	return slices.DeleteFunc(inspect.Undecided(m.previous, stored), func(s preflight.PreviousState) bool { return s.Err != "" })
 }

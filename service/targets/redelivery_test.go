@@ -34,7 +34,7 @@ func (e *editor) do(r Request, pause *state.Pause) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
-	return e.outcome(r, &edit, e.exists, e.pauses), nil
+	return e.outcome(r, &edit, e.exists, state.Decisions{Pauses: e.pauses, Tenants: &state.TenantPauses{}}), nil
 }
 
 func TestPauseAndResumeCanIncludeRedeliveryTopics(t *testing.T) {

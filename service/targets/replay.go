@@ -27,7 +27,7 @@ const starvedAfter = 5 * time.Second
 // Rules is a snapshot of the pauses and rate limits that apply to the targets of a dead-letter replay.
 type Rules struct {
 	catalog
-	pauses state.Pauses
+	stored state.Decisions
 	denied bool     // the ACLs do not allow reading the state topic
 	shared bool     // the replay and the group can share a limit through the state topic
 	silent []string // the non-reporting members whose reserved shares may be why the replay gets none
@@ -37,8 +37,8 @@ type Rules struct {
 func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	pauses, err := s.topic.Pauses(ctx)
-	r := Rules{catalog: s.catalog, pauses: pauses, denied: isDenied(err), shared: err == nil}
+	stored, err := s.topic.Decisions(ctx)
+	r := Rules{catalog: s.catalog, stored: stored, denied: isDenied(err), shared: err == nil}
 	if err != nil && !r.denied && !errors.Is(err, connection.ErrUnknownTopic) {
 		return r, err
 	}
@@ -61,7 +61,7 @@ func (r Rules) Paused(target string) string {
 	if r.denied && r.governs(target) {
 		return fmt.Sprintf("the replay cannot see whether %s is paused: grant READ on the topic %s (scheduler topics acls --pause)", target, r.config.StateTopic())
 	}
-	p, paused := r.pauses.Of(target)
+	p, paused := r.stored.Pauses.Of(target)
 	if !paused || !r.governs(target) {
 		return ""
 	}
@@ -85,14 +85,17 @@ func (r Rules) Unshared(target string) string {
 		"(scheduler topics create --pause, scheduler topics acls --pause)", target, r.config.StateTopic())
 }
 
-// Warnings returns messages for the user about a replay to a target that a rate limit slows.
+// Warnings returns messages for the user about a replay to a target that has a rate limit or paused tenants.
 func (r Rules) Warnings(target string) (warnings []string) {
 	if !r.governs(target) {
 		return nil
 	}
+	if business := r.sources.BusinessOf(target); r.stored.Tenants.Count(business) > 0 {
+		warnings = append(warnings, r.tenantWarning(business))
+	}
 	i := r.config.Targets.LimitFor(target)
 	if i < 0 {
-		return nil
+		return warnings
 	}
 	limit := r.config.Targets.Limits[i].String()
 	warnings = append(warnings, fmt.Sprintf("%s is limited to %s (targets.limits), so the replay waits to stay within that", target, limit))
@@ -139,7 +142,7 @@ func (t *Throttle) Settle() { t.guest.Settle() }
 // Rules returns the pauses and rate-limit state, as last read from the state topic.
 func (t *Throttle) Rules() Rules {
 	reading, _ := t.guest.member.readState()
-	r := Rules{catalog: t.catalog, pauses: t.guest.Pauses(), denied: t.denied && !reading, shared: t.guest.Shared()}
+	r := Rules{catalog: t.catalog, stored: t.guest.member.Decisions(), denied: t.denied && !reading, shared: t.guest.Shared()}
 	if r.shared && time.Since(t.granted) > starvedAfter {
 		r.silent = t.guest.Silent()
 	}

@@ -70,6 +70,8 @@ type Target struct {
 	// Status is nil if the members' reports are not known.
 	Status *Status `json:"status,omitempty"`
 	Hidden bool    `json:"-"` // the ACLs hide whether the topic exists; only Service.List sets it
+	// PausedTenants is the number of its business topic's paused tenants. Only Service.List sets it.
+	PausedTenants int `json:"-"`
 }
 
 // PerSecond returns the limit in records a second, or 0 if there is none.
@@ -88,23 +90,33 @@ type List struct {
 	Note       string   `json:"note,omitempty"` // why Target.Status is missing or incomplete
 
 	TenantBacklogs []status.TenantBacklog `json:"tenant_backlogs,omitempty"`
+	PausedTenants  []status.PausedTenant  `json:"paused_tenants,omitempty"` // only Service.ListWith sets it
 }
 
 // List returns the paused targets, the topics with a rate limit, and the business topics of the sources. Any other target that
 // producers use is listed only if the caller names it in the last argument.
 func (s *Service) List(ctx context.Context, also ...string) (List, error) {
+	list, _, err := s.list(ctx, also)
+	return list, err
+}
+
+func (s *Service) list(ctx context.Context, also []string) (List, *state.TenantPauses, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
 	exists, err := existingTopics(ctx, s.topic.Admin)
 	if err != nil {
-		return list, err
+		return list, nil, err
 	}
-	pauses, warnings, err := s.readPauses(ctx)
+	stored, warnings, err := s.readPauses(ctx)
 	if err != nil {
-		return list, err
+		return list, nil, err
 	}
-	list.Targets = s.targets(exists, pauses, also)
+	counts, _ := stored.Tenants.Counts()
+	list.Targets = s.targets(exists, stored.Pauses, slices.AppendSeq(slices.Clip(also), maps.Keys(counts)))
+	for i, t := range list.Targets {
+		list.Targets[i].PausedTenants = counts[s.sources.BusinessOf(t.Name)]
+	}
 	list.Warnings = warnings
-	return list, s.markHidden(ctx, list.Targets)
+	return list, stored.Tenants, s.markHidden(ctx, list.Targets)
 }
 
 func (s *Service) markHidden(ctx context.Context, all []Target) error {
@@ -123,21 +135,21 @@ func (s *Service) markHidden(ctx context.Context, all []Target) error {
 
 // Pauses returns the stored pauses. It has none if the ACLs hide a state topic that the configuration does not name.
 func (s *Service) Pauses(ctx context.Context) (state.Pauses, error) {
-	pauses, _, err := s.readPauses(ctx)
-	return pauses, err
+	stored, _, err := s.readPauses(ctx)
+	return stored.Pauses, err
 }
 
 // readPauses reads the paused targets from the state topic. If the ACLs hide that topic and the configuration does not name
 // a state topic, it returns a warning instead of an error.
-func (s *Service) readPauses(ctx context.Context) (_ state.Pauses, warnings []string, _ error) {
-	pauses, err := s.topic.Pauses(ctx)
+func (s *Service) readPauses(ctx context.Context) (_ state.Decisions, warnings []string, _ error) {
+	stored, err := s.topic.Decisions(ctx)
 	switch {
 	case errors.Is(err, state.ErrHidden) && s.config.Targets.StateTopic == "":
 		warnings = append(warnings, "pauses are not shown: "+err.Error())
 	case err != nil && !errors.Is(err, connection.ErrUnknownTopic):
-		return nil, nil, err
+		return state.Decisions{}, nil, err
 	}
-	return pauses, warnings, nil
+	return stored, warnings, nil
 }
 
 // targets lists, by name, the paused and rate-limited targets, the sources' business topics and any that the caller adds.

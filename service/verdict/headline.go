@@ -166,6 +166,7 @@ func timeliness(v *status.View, records string, worst Severity) Headline {
 	if v.Totals.Limited > 0 {
 		h.Text = Prose(dueRecordsWait(v.Totals.Limited) + " for a pause or a rate limit. Nothing else is overdue.")
 	}
+	_, pausedTenants := v.Stored.Tenants.Counts()
 	switch {
 	case v.Totals.Partitions == 0 && (v.Selected != "" || v.Local != ""):
 		h = Headline{worse(worst, Info), "This member has no partitions", "Its report does not say whether records are on time.", ""}
@@ -177,6 +178,8 @@ func timeliness(v *status.View, records string, worst Severity) Headline {
 		h.Title = records + " were late in the last minute"
 	case len(v.Pauses) > 0:
 		h.Title = records + " are on time, except those for paused targets"
+	case pausedTenants > 0 && v.Totals.Limited > 0:
+		h.Title = records + " are on time, except those of paused tenants"
 	case worst == Warn:
 		h.Title = records + " are on time, but something needs attention"
 	default:

@@ -1,6 +1,33 @@
 package verdict
 
-import "delay-scheduler/service/cluster/status"
+import (
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/service/cluster/status"
+)
+
+// pausedTenants returns a note with the latest paused tenants, and a problem if members cannot obey their pauses.
+func pausedTenants(v *status.View, trusted bool) []Problem {
+	all := status.PausedTenants(v.Stored.Tenants, v.TenantMask(trusted))
+	paused := Problem{
+		Severity: Info, Title: human.Plural(len(all), "tenant is", "tenants are") + " paused", Link: toTargets,
+		Remedy: "Records wait until the tenant is resumed, and the source's retention still applies.",
+	}
+	for _, t := range all[:min(len(all), maxParts)] {
+		paused.add(Part{Subject: t.Name(), Detail: "paused " + human.Relative(t.Pause.Since.Sub(v.Now))})
+	}
+	paused.More = len(all) - len(paused.Parts)
+	ignored := Problem{
+		Severity: Bad, Title: "The tenants' pauses are not in force, so their records are still sent", Link: toTargets,
+		Remedy: "Give every member release 1.2.0 or later and `targets.tenant_header`, or resume the tenants.",
+	}
+	for _, m := range reporting(v) {
+		sends := m.Report.Ready && !m.Report.DLQOnly
+		if len(all) > 0 && sends && m.Report.Tenants == nil {
+			ignored.add(Part{Member: m.Name, Detail: "it does not tell tenants apart"})
+		}
+	}
+	return affecting(ignored, paused)
+}
 
 // ignoredPauses returns a problem if members do not obey a stored pause, or a note if this process cannot tell.
 func ignoredPauses(v *status.View) []Problem {

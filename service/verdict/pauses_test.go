@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -42,4 +43,24 @@ func TestUnreadablePausesAreANote(t *testing.T) {
 	problems := ignoredPauses(&status.View{Stored: status.StoredPauses{Err: "not authorized"}})
 	require.Len(t, problems, 1)
 	require.Equal(t, Info, problems[0].Severity)
+}
+
+func TestPausedTenantsAreListedAndNeedEveryMember(t *testing.T) {
+	tenants := &state.TenantPauses{}
+	for i := range 2000 {
+		tenants.Apply(state.Entry{Target: "hooks/t" + strconv.Itoa(i), Pause: &state.Pause{Since: time.UnixMilli(int64(i))}})
+	}
+	v := &status.View{Stored: status.StoredPauses{Tenants: tenants}, Members: []status.Member{
+		{Name: "new", State: status.Reporting, Report: &status.Report{Ready: true, Tenants: &status.TenantReport{}}},
+		{Name: "old", State: status.Reporting, Report: &status.Report{Ready: true}},
+	}}
+	problems := pausedTenants(v, true)
+	require.Equal(t, []string{"old"}, problems[0].Members)
+	require.Equal(t, "2,000 tenants are paused", problems[1].Title)
+	require.Equal(t, "hooks/t1999", problems[1].Parts[0].Subject)
+	require.Equal(t, 2000-maxParts, problems[1].More)
+	require.Equal(t, "hooks/***", pausedTenants(v, false)[1].Parts[0].Subject)
+
+	v.Stored.Tenants = nil
+	require.Empty(t, pausedTenants(v, true))
 }

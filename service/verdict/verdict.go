@@ -133,7 +133,7 @@ func Judge(v *status.View, o Observer) Verdict {
 		out.Problems = slices.Concat(notReady(v), out.Problems, unreadable(v))
 	}
 	if !o.Kafka.Lost && !v.Loading {
-		out.Problems = slices.Concat(out.Problems, gaps(v), ignoredPauses(v))
+		out.Problems = slices.Concat(out.Problems, gaps(v), ignoredPauses(v), pausedTenants(v, o.Trusted))
 	}
 	slices.SortStableFunc(out.Problems, func(a, b Problem) int { return a.Severity.rank() - b.Severity.rank() })
 	worst := OK

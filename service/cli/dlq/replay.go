@@ -332,7 +332,7 @@ func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend dea
 	if f.yes {
 		return true, nil
 	}
-	sending := plan.Total - plan.Stale()
+	sending := plan.Total - plan.Unsent()
 	if sending == 0 {
 		return false, f.reportAllStale(c, r, plan)
 	}

@@ -40,7 +40,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		notes = append(notes, warning+".")
 	}
 	notes = append(notes, staleNotes("To skip", p.StaleCounts)...)
-	if sending := p.Total - p.Stale(); r.Rate > 0 && sending > 0 {
+	if sending := p.Total - p.Unsent(); r.Rate > 0 && sending > 0 {
 		notes = append(notes, fmt.Sprintf("At %s that takes %s.", terminal.Rate(r.Rate), terminal.Duration(time.Duration(float64(sending)/r.Rate*float64(time.Second)))))
 	}
 	if p.Taken > 0 {
@@ -71,6 +71,9 @@ func staleNotes(label string, c deadletter.StaleCounts) (notes []string) {
 	}
 	if c.Named > 0 {
 		notes = append(notes, fmt.Sprintf("%s: %d with a name, which may have been cancelled or replaced since (they stay open; --stale sends them).", label, c.Named))
+	}
+	if c.Paused > 0 {
+		notes = append(notes, fmt.Sprintf("%s: %d of paused tenants (they stay open; after a resume, select them with --header).", label, c.Paused))
 	}
 	return notes
 }
@@ -235,7 +238,7 @@ func (f *replayFlags) printReplayed(ctx context.Context, w io.Writer, backend de
 	}
 	fmt.Fprintf(w, "\n%d of %s sent%s%s, %d skipped, %d left\n", r.Sent-r.Merged, terminal.Count(int(r.Selected), "dead letter"), took, mergedText(r), r.Skipped, r.Left)
 	_ = terminal.Lines(w, staleNotes("Skipped", r.StaleCounts)...)
-	if r.Skipped > r.Stale() && !f.backend.o.Scan {
+	if r.Skipped > r.Unsent() && !f.backend.o.Scan {
 		if err := f.backend.printSkipped(ctx, w, backend, r); err != nil {
 			fmt.Fprintln(w, "cannot read the reasons for skipped records:", terminal.Escape(err.Error()))
 		}

@@ -115,8 +115,7 @@ type gatherer struct {
 	bounds  map[string]map[int32]kafkaadmin.Bounds // of the sources
 	commits map[string][]ownCommit                 // the scheduler group's decoded commits, by source topic
 	starts  map[progress.Source]*evidence.Facts
-	pauses  state.Pauses
-	resumes map[string]state.Resume
+	stored  state.Decisions
 	// delayReaders has the groups that subscribe to a source of delays.
 	delayReaders []preflight.Reader
 	// full enables the slow checks: reading pending records and the progress topic, and searching for other scheduler groups.

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -62,11 +63,11 @@ func PreviousStates(ctx context.Context, admin *kafkaadmin.Admin, list *TopicLis
 }
 
 // Undecided leaves out the pauses of targets that our group has paused too, or has resumed since.
-func Undecided(previous []preflight.PreviousState, pauses state.Pauses, resumes map[string]state.Resume) (undecided []preflight.PreviousState) {
+func Undecided(previous []preflight.PreviousState, stored state.Decisions) (undecided []preflight.PreviousState) {
 	for _, s := range previous {
 		s.Paused = slices.DeleteFunc(slices.Clone(s.Paused), func(p preflight.PausedTarget) bool {
-			_, paused := pauses.Of(p.Name)
-			return paused || !resumes[p.Name].At.Before(p.Since)
+			_, paused := stored.Of(p.Name)
+			return paused || !stored.Resumes[p.Name].At.Before(p.Since)
 		})
 		undecided = append(undecided, s)
 	}
@@ -119,13 +120,14 @@ func (s *previousSearch) examine(ctx context.Context, id, topic string) (previou
 
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
-	pauses, err := state.Topic{Name: topic, Cluster: setup.Cluster(s.config, zap.NewNop()), Admin: s.admin, Log: zap.NewNop()}.Pauses(ctx)
+	stored, err := state.Topic{Name: topic, Cluster: setup.Cluster(s.config, zap.NewNop()), Admin: s.admin, Log: zap.NewNop()}.Decisions(ctx)
 	foreign := !committed && (errors.Is(err, state.ErrLayout) || connection.IsForbidden(err))
 	if err != nil && !foreign && !errors.Is(err, connection.ErrUnknownTopic) {
 		previous.Err = ErrText(err)
 	}
-	for _, p := range pausedTargets(pauses) {
-		if s.permitted(p.Name) && (committed && !elsewhere || s.isOwnTarget(p.Name)) {
+	for _, p := range pausedTargets(stored) {
+		target, _, _ := tenant.Split(p.Name)
+		if s.permitted(target) && (committed && !elsewhere || s.isOwnTarget(target)) {
 			previous.Paused = append(previous.Paused, p)
 		}
 	}

@@ -38,13 +38,14 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	s.Hidden = errors.Is(err, state.ErrHidden)
 	s.Missing = errors.Is(err, connection.ErrUnknownTopic)
 	s.ReadErr = ErrText(err)
-	g.pauses = decisions.Pauses
-	g.resumes = decisions.Resumes
-	s.Paused = pausedTargets(decisions.Pauses)
+	g.stored = decisions
+	s.Paused = pausedTargets(decisions)
 	return nil
 }
 
-func pausedTargets(pauses state.Pauses) (targets []preflight.PausedTarget) {
+func pausedTargets(stored state.Decisions) (targets []preflight.PausedTarget) {
+	pauses := maps.Collect(stored.Tenants.All)
+	maps.Copy(pauses, stored.Pauses)
 	for _, target := range slices.Sorted(maps.Keys(pauses)) {
 		targets = append(targets, preflight.PausedTarget{Name: target, Reason: pauses[target].Reason, Since: pauses[target].Since})
 	}
@@ -60,7 +61,7 @@ func (g *gatherer) previousPauses(ctx context.Context) error {
 	ctx, cancel := searchContext(ctx)
 	defer cancel()
 	previous, err := PreviousStates(ctx, g.admin, nil, g.config, g.sources, groups...)
-	g.facts.Previous = Undecided(previous, g.pauses, g.resumes)
+	g.facts.Previous = Undecided(previous, g.stored)
 	g.facts.PreviousErr = ErrText(err)
 	return nil
 }

@@ -1,6 +1,10 @@
 package preflight
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
 
 // PreviousState is the state topic of a group that may have come before the configured one.
 type PreviousState struct {
@@ -20,21 +24,31 @@ func (s PreviousState) Findings() (findings []Finding) {
 			Do:    "run scheduler targets list with that group.id and its credentials, or grant READ on the topic",
 		}}
 	}
-	for _, p := range s.Paused {
-		keep := "scheduler targets pause " + p.Name
-		effect := "that pause does not stop this scheduler"
-		if s.HasCommits {
-			effect = "that keeps a new group from starting, but does not stop one that has run"
-			keep += ", or with both groups stopped, scheduler offsets copy --from-group " + quoted(s.Group)
-		}
-		findings = append(findings, Finding{
-			ID: IDPreviousPause, Severity: Warn, Subject: p.Name,
-			// The text leaves out the pause's reason, because it becomes a health detail, which needs no login.
-			Found: fmt.Sprintf("group %q has paused %s since %s in %s; %s", s.Group, p.Name, stamp(p.Since), s.Topic, effect),
-			Do:    fmt.Sprintf("keep the pause (%s) or end it (scheduler targets resume %s)", keep, p.Name),
-		})
+	targets, tenants := splitPaused(s.Paused)
+	for _, p := range targets {
+		// The text leaves out the pause's reason, because it becomes a health detail, which needs no login.
+		findings = append(findings, s.finding(p.Name, fmt.Sprintf("paused %s since %s", p.Name, stamp(p.Since))))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(tenants)) {
+		f := s.finding(topic+"/TENANT", pausedTenants(tenants[topic])+" of "+topic)
+		f.Do += "; scheduler targets list with that group.id names them"
+		findings = append(findings, f)
 	}
 	return findings
+}
+
+func (s PreviousState) finding(target, what string) Finding {
+	keep := "scheduler targets pause " + target
+	effect := "that pause does not stop this scheduler"
+	if s.HasCommits {
+		effect = "that keeps a new group from starting, but does not stop one that has run"
+		keep += ", or with both groups stopped, scheduler offsets copy --from-group " + quoted(s.Group)
+	}
+	return Finding{
+		ID: IDPreviousPause, Severity: Warn, Subject: target,
+		Found: fmt.Sprintf("group %q has %s in %s; %s", s.Group, what, s.Topic, effect),
+		Do:    fmt.Sprintf("keep the pause (%s) or end it (scheduler targets resume %s)", keep, target),
+	}
 }
 
 func (j *judge) previousPauses() {

@@ -2,8 +2,13 @@ package preflight
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
+
+	"delay-scheduler/internal/base/human"
+	"delay-scheduler/internal/tenant"
 )
 
 // StateTopic describes the topic in which members share pauses and rate limits.
@@ -16,7 +21,23 @@ type StateTopic struct {
 	Paused   []PausedTarget
 }
 
-// PausedTarget is a target that an operator has paused.
+// splitPaused returns the paused targets, and the number of paused tenants by topic. Findings name no tenant, because they
+// are shown without a login.
+func splitPaused(all []PausedTarget) (targets []PausedTarget, tenants map[string]int) {
+	tenants = map[string]int{}
+	for _, p := range all {
+		if topic, _, isTenant := tenant.Split(p.Name); isTenant {
+			tenants[topic]++
+		} else {
+			targets = append(targets, p)
+		}
+	}
+	return targets, tenants
+}
+
+func pausedTenants(n int) string { return human.Plural(n, "paused tenant") }
+
+// PausedTarget is a target or a TOPIC/TENANT that an operator has paused.
 type PausedTarget struct {
 	Name, Reason string
 	Since        time.Time
@@ -96,7 +117,11 @@ func (j *judge) existingState(s *StateTopic) {
 		j.add(IDState, Pass, s.Name, "the state topic is compacted, has one partition and is readable", "")
 	}
 	j.replication(&s.Topic)
-	for _, p := range s.Paused {
+	targets, tenants := splitPaused(s.Paused)
+	for _, topic := range slices.Sorted(maps.Keys(tenants)) {
+		j.add(IDPaused, Warn, topic, "the target has "+pausedTenants(tenants[topic])+", whose records wait in their sources", "resume them before retention deletes those (see scheduler targets list)")
+	}
+	for _, p := range targets {
 		found := "the target has been paused since " + stamp(p.Since)
 		if p.Reason != "" {
 			found += fmt.Sprintf(" (%q)", p.Reason)

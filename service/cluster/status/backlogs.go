@@ -86,8 +86,7 @@ func (v *validator) tenants(r *TenantReport) *TenantReport {
 // TenantBacklogs returns the largest backlogs of tenants, summed over the members. An untrusted caller gets no names.
 func (v *View) TenantBacklogs(trusted bool) []TenantBacklog {
 	reported, complete := v.reportedTenants()
-	// One member's mask is enough, so that a command without the configuration obeys it too.
-	hide := v.tenantMask || tenant.Mask(!trusted || slices.ContainsFunc(reported, func(b TenantBacklog) bool { return b.Hidden }))
+	hide := v.TenantMask(trusted)
 	sums := map[string]TenantBacklog{}
 	for _, b := range reported {
 		if hide {
@@ -107,6 +106,17 @@ func (v *View) TenantBacklogs(trusted bool) []TenantBacklog {
 		largest[i].Tenant = hide.Name(largest[i].Tenant)
 	}
 	return largest
+}
+
+// TenantMask says whether a caller may see the names of tenants. One member's mask is enough, so that a command without the
+// configuration obeys it too.
+func (v *View) TenantMask(trusted bool) tenant.Mask {
+	masks := func(m Member) bool { return m.Report != nil && m.Report.Tenants != nil && m.Report.Tenants.masks() }
+	return v.tenantMask || tenant.Mask(!trusted || slices.ContainsFunc(v.Members, masks))
+}
+
+func (r *TenantReport) masks() bool {
+	return slices.ContainsFunc(r.Largest, func(b TenantBacklog) bool { return b.Hidden })
 }
 
 // reportedTenants returns the backlogs in the members' current reports, and whether those are all that the group has.

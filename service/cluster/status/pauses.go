@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -28,10 +30,33 @@ const (
 // StoredPauses is the content of the state topic. A member that may not see that topic cannot know what it misses, so only a
 // comparison with the members' reports shows a pause that is not in force.
 type StoredPauses struct {
-	Topic  string // empty until the first read has ended
-	Pauses state.Pauses
-	Err    string // why this process cannot read them
-	Denied bool   // Err is a missing ACL
+	Topic   string // empty until the first read has ended
+	Pauses  state.Pauses
+	Tenants *state.TenantPauses // these go on changing after the View is made
+	Err     string              // why this process cannot read them
+	Denied  bool                // Err is a missing ACL
+}
+
+// PausedTenant is a tenant's stored pause.
+type PausedTenant struct {
+	Target string      `json:"target"`
+	Tenant string      `json:"tenant"` // tenant.Hidden if the caller may not see it
+	Pause  state.Pause `json:"pause"`
+}
+
+// Name returns the tenant as commands take it, such as hooks/acme.
+func (p PausedTenant) Name() string { return tenant.Join(p.Target, p.Tenant) }
+
+// PausedTenants lists the paused tenants, the latest first.
+func PausedTenants(stored *state.TenantPauses, mask tenant.Mask) (all []PausedTenant) {
+	for target, pause := range stored.All {
+		topic, name, _ := tenant.Split(target)
+		all = append(all, PausedTenant{Target: topic, Tenant: mask.Name(name), Pause: pause})
+	}
+	slices.SortFunc(all, func(a, b PausedTenant) int {
+		return cmp.Or(b.Pause.Since.Compare(a.Pause.Since), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Tenant, b.Tenant))
+	})
+	return all
 }
 
 // Ignoring returns the names of the members whose reports show that they do not obey the target's stored pause.
@@ -85,12 +110,17 @@ func (w *watch) followPauses(ctx context.Context, topic state.Topic) error {
 		return err
 	}
 	defer reader.Close()
-	pauses := state.Pauses{}
+	stored := state.NewDecisions()
 	changed := true
-	apply := func(e state.Entry) { changed = pauses.Apply(e) || changed }
+	apply := func(e state.Entry) {
+		stored.Apply(e)
+		changed = changed || e.Report == nil
+	}
 	for err = reader.Load(ctx, apply); err == nil; err = reader.Next(ctx, apply) {
 		if changed {
-			w.update(func() { w.stored = StoredPauses{Topic: topic.Name, Pauses: maps.Clone(pauses)} })
+			w.update(func() {
+				w.stored = StoredPauses{Topic: topic.Name, Pauses: maps.Clone(stored.Pauses), Tenants: stored.Tenants}
+			})
 		}
 		changed = false
 	}

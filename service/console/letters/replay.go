@@ -100,7 +100,7 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 		}
 	}
 	v.Unroutable = v.Plan.Total - v.Send
-	v.Send -= v.Plan.Stale()
+	v.Send -= v.Plan.Unsent()
 	return v.planLimits(ctx, r)
 }
 

@@ -73,8 +73,9 @@ func (p *pages) whyOverdue(r *web.Request, d *pending.Detail) string {
 }
 
 var publicWaits = map[history.Wait]string{
-	history.WaitPause: "Its target is paused.",
-	history.WaitLimit: "Its target is limited.",
+	history.WaitPause:  "Its target is paused.",
+	history.WaitTenant: "Its tenant may be paused.",
+	history.WaitLimit:  "Its target is limited.",
 }
 
 // targetNamed returns the zero Target if the list lacks the name.

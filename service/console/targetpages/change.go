@@ -10,6 +10,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/acl"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/http/httpapi"
@@ -34,6 +35,7 @@ type changeView struct {
 
 	Pause, Redelivery        bool
 	Target, Reason           string
+	Topic, Tenant            string // the parts of Target
 	TargetError, ReasonError string
 	Row                      *row     // nil: nothing is known of the target
 	Failure                  *problem // why the pause or resume failed
@@ -41,10 +43,18 @@ type changeView struct {
 
 // read parses the form's target and reason. The target may be empty until the form is posted.
 func (c change) read(r *web.Request) *changeView {
-	v := &changeView{Pause: c.pause, Target: strings.TrimSpace(r.Form.Get("target")), Reason: strings.TrimSpace(r.Form.Get("reason"))}
+	v := &changeView{Pause: c.pause, Target: strings.TrimLeft(r.Form.Get("target"), " \t"), Reason: strings.TrimSpace(r.Form.Get("reason"))}
 	v.Redelivery = r.Form.Get("redelivery") != ""
-	if v.Target != "" && !delay.ValidTopic(v.Target) {
+	if !strings.Contains(v.Target, "/") { // Spaces can be part of a tenant's name.
+		v.Target = strings.TrimSpace(v.Target)
+	}
+	v.Topic, v.Tenant, _ = tenant.Split(v.Target)
+	switch _, err := targets.ParseTarget(v.Target); {
+	case v.Target == "":
+	case !delay.ValidTopic(v.Topic):
 		v.TargetError = "Name one topic, with at most 249 letters, digits, dots, _ and -."
+	case err != nil:
+		v.TargetError = "That names no tenant: " + err.Error() + "."
 	}
 	switch {
 	case len(v.Reason) > state.MaxText:
@@ -70,8 +80,8 @@ func (c change) page(r *web.Request, v *changeView) web.Page {
 	if v.Named() {
 		whole := *r
 		whole.Member = "" // A pause applies to the whole group, so its preview counts every member's records.
-		v.table = c.readTable(&whole, v.Target)
-		if i := slices.IndexFunc(v.Rows, func(r *row) bool { return r.Name == v.Target }); i >= 0 {
+		v.table = c.readTable(&whole, v.Topic)
+		if i := slices.IndexFunc(v.Rows, func(r *row) bool { return r.Name == v.Topic }); i >= 0 {
 			v.Row = v.Rows[i]
 		}
 	}
@@ -97,7 +107,7 @@ func (c change) apply(r *web.Request) (web.Response, error) {
 		v.Failure = explain(err)
 		return c.page(r, v), nil
 	}
-	if d := c.directory(); d != nil {
+	if d := c.directory(); d != nil && v.Tenant == "" { // The list of tenants refreshes itself.
 		ctx, cancel := context.WithTimeout(r.Context(), ownWait)
 		defer cancel()
 		d.Await(ctx, v.Target, c.pause)

@@ -22,7 +22,7 @@ const (
 var templates embed.FS
 
 func newTemplate(name string) *web.Template {
-	return web.NewTemplate(templates, "templates/shared.html", "templates/backlogs.html", "templates/"+name+".html")
+	return web.NewTemplate(templates, "templates/shared.html", "templates/backlogs.html", "templates/paused.html", "templates/"+name+".html")
 }
 
 // Service changes the pauses in Kafka. *pendingservice.Service implements it.

@@ -199,3 +199,31 @@ func TestFailingTargetIsListedEvenIfPausesAreUnreadable(t *testing.T) {
 	f.report.Lanes, f.report.Pauses = []forward.LaneStatus{{Target: "mail", Error: "no leader"}}, state.Pauses{"orders": {Since: noon}}
 	require.Regexp(t, "not shown: access denied.*mail Failing.*orders Paused", c.Get("targets").Text())
 }
+
+func TestPagesPauseListAndResumeTenant(t *testing.T) {
+	const name = "orders/<b>eu/Zoë 100%? "
+	f := newFake(figures.Backlog{Target: "orders", Pending: 1500, Waiting: 1200})
+	c := webtest.Operator(t, f.routes())
+	require.Contains(t, c.Get("targets-pause?target=orders/*").Text(), "name only orders")
+	c.Submit(c.Get("targets-pause?target="+url.QueryEscape(name)), "targets-pause", nil)
+	require.Equal(t, []string{name}, slices.Collect(maps.Keys(f.stored)))
+
+	f.group.Base.Stored.Tenants = &state.TenantPauses{}
+	f.group.Base.Stored.Tenants.Apply(state.Entry{Target: name, Pause: &state.Pause{Since: noon}})
+	for i := range pageSize + 9 {
+		f.group.Base.Stored.Tenants.Apply(state.Entry{Target: fmt.Sprint("orders/earlier-", i), Pause: &state.Pause{}})
+	}
+	list := c.Get("targets")
+	require.Contains(t, list.Text(), "<b>eu/Zoë 100%?")
+	require.NotContains(t, list.HTML, "<b>eu")
+	require.Contains(t, list.Text(), "10 more were paused earlier")
+	require.Contains(t, c.Get("targets?name=earlier-9").Text(), "earlier-9 orders")
+	stranger := webtest.Stranger(t, f.routes())
+	require.NotContains(t, stranger.Get("targets").HTML, "Zo")
+	require.NotContains(t, stranger.Get("targets?name=Zo").Text(), "Paused tenants")
+
+	ask := c.Get("targets-resume?target=" + url.QueryEscape(name))
+	require.NotContains(t, ask.Text(), "1,200", "that is the whole target's backlog")
+	c.Submit(ask, "targets-resume", nil)
+	require.Empty(t, f.stored)
+}

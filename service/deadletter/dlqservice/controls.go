@@ -20,6 +20,11 @@ func (c controls) Unread(ctx context.Context, targets []string) []string {
 	return c.service.Unread(ctx, targets)
 }
 
+// PausedTenants implements deadletter.Controls.
+func (c controls) PausedTenants(ctx context.Context) (deadletter.TenantFilter, error) {
+	return c.service.PausedTenants(ctx)
+}
+
 // Throttle implements deadletter.Controls.
 func (c controls) Throttle() deadletter.Throttle { return throttle{c.service.Throttle()} }
 

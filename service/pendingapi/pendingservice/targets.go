@@ -47,7 +47,7 @@ func (s *Service) SetPaused(ctx context.Context, c Caller, r targets.Request, pa
 		return service.Resume(ctx, r)
 	}
 	return changeTarget(ctx, s, c, &r, false, use, func(log *zap.Logger, a targets.Change) {
-		log.Info(finishedMessage, zap.Bool("changed", a.Changed), zap.Bool("in_effect", a.InEffect), zap.Strings("unconfirmed", a.Unconfirmed))
+		log.Info(finishedMessage, zap.String("target", a.Target.Name), zap.Bool("changed", a.Changed), zap.Bool("in_effect", a.InEffect), zap.Strings("unconfirmed", a.Unconfirmed))
 	})
 }
 
