@@ -18,7 +18,7 @@ const (
 	refusedFor = 2 * time.Second
 )
 
-// bucket is this process's state for one rate-limited target. It enforces the limit by counting the records sent in a
+// bucket is this process's state for one rate-limited target or tenant. It enforces the limit by counting the records sent in a
 // sliding time window. A token bucket spreads the sends evenly over time, and queue shares them fairly among the source
 // partitions. Times are boottime.Now values.
 type bucket struct {
@@ -28,6 +28,7 @@ type bucket struct {
 	queue queue
 	// direct stands for all callers of Limiter.Take. Together they count as one sender when senders take turns in the field queue.
 	direct pace
+	tenant *demand // nil for a target
 
 	tokens  float64
 	filled  time.Duration
@@ -52,11 +53,35 @@ func (b *bucket) used(now time.Duration) int {
 	return b.sends.total + b.taken
 }
 
+// refillRate returns how many tokens accrue in a second.
+func (b *bucket) refillRate(allowance int) float64 {
+	return min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
+}
+
+// waiting returns how many records want to be sent now, up to the limit.
+func (b *bucket) waiting(now time.Duration) int {
+	switch {
+	case b.tenant == nil:
+		return b.queue.waiting(b.limit.n, now)
+	case b.active(now):
+		return b.tenant.wanted
+	}
+	return 0
+}
+
+// active reports whether a sender has asked recently.
+func (b *bucket) active(now time.Duration) bool {
+	if b.tenant != nil {
+		return now < b.tenant.until
+	}
+	return now-b.asked <= idleAfter
+}
+
 // take returns how many of n records the sender p may send now, and when p should ask again. The argument waiting is p's whole
 // backlog. allowance is this process's share of the rate limit, in records per time window. maxInFlight is the most
 // unacknowledged records that the process may have.
 func (b *bucket) take(p *pace, n, waiting, allowance, maxInFlight int, now time.Duration) (may int, again time.Duration) {
-	rate := min(catchUp*b.limit.rate(max(allowance, 1)), b.limit.rate(b.limit.n))
+	rate := b.refillRate(allowance)
 	burst := rate * burstTime.Seconds()
 	if now > b.filled { // now may be before b.filled, because callers read the clock before they get the lock.
 		b.tokens += rate * (now - b.filled).Seconds()
@@ -112,5 +137,7 @@ func (b *bucket) settle(now time.Duration) {
 
 // idle reports whether the bucket can be deleted: it was not used recently, and no record counts against its limit.
 func (b *bucket) idle(now time.Duration) bool {
-	return now-b.asked > idleAfter && b.used(now) == 0 && now >= b.inherited
+	// The others would keep counting a claim whose page is not written again, so first give it up if reports are possible.
+	released := b.claimed == 0 || now-b.asked > idleAfter
+	return !b.active(now) && released && b.used(now) == 0 && now >= b.inherited
 }

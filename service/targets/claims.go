@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"delay-scheduler/internal/base/wait"
@@ -41,6 +42,14 @@ func (g *grant) at(now time.Duration) int {
 	return g.granted
 }
 
+// share returns what the group has granted to this member.
+func (b *bucket) share(now time.Duration) int {
+	if b.tenant != nil && b.limit.whole {
+		return b.limit.n
+	}
+	return b.at(now)
+}
+
 // allowance returns this process's current share of the target's rate limit, in records per time window. The shares of all
 // processes never add up to more than the limit. If a process has sent more than its share, what it sent counts instead.
 func (l *Limiter) allowance(b *bucket, now time.Duration) int {
@@ -60,12 +69,12 @@ func (l *Limiter) allowance(b *bucket, now time.Duration) int {
 		}
 		return 0
 	case reporting:
-		return b.at(now)
+		return b.share(now)
 	case lent && l.paged:
 		// Some pages may have been stored. The others then still hear this member, while its claims on the other pages expire.
 		return 0
 	case lent:
-		return min(b.at(now), l.ownPart(lim, now))
+		return min(b.share(now), l.ownPart(lim, now))
 	default:
 		return l.ownPart(lim, now)
 	}
@@ -117,8 +126,15 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 	if !l.beyondPart() {
 		l.reportedOwners = len(l.seats.owners)
 	}
+	l.alone = l.isAlone(now)
 	pages = l.newPages(role, promoted)
 	for target, b := range l.buckets {
+		if l.alone && b.tenant != nil && b.limit.whole {
+			b.grant = grant{}
+			b.announced = false
+			busy = true
+			continue
+		}
 		c, soon := l.claim(target, b, now)
 		b.claimed = c.Count
 		b.granted = min(l.allowance(b, now), c.Count)
@@ -130,8 +146,14 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 		c = b.addUsed(c, now)
 		busy = busy || soon || b.taken > 0
 		if c != (state.Claim{}) {
-			pages[b.page].Claims[target] = c
+			pages[b.page].SetClaim(target, c)
 		}
+		if soon && b.tenant != nil {
+			l.batchUntil = now + batchTime
+		}
+	}
+	for i := range l.limits {
+		l.limits[i].whole = l.limits[i].whole && l.alone
 	}
 	l.addRelayed(pages[0], now)
 	l.paged = len(pages) > 1
@@ -195,7 +217,11 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	}
 	lim := b.limit
 	used := b.used(now)
-	waiting := b.queue.waiting(lim.n, now)
+	if b.tenant != nil && b.tenant.unserved && b.active(now) {
+		// Keep the place in line, or under a slow rate the same member could win every window.
+		b.tenant.until = max(b.tenant.until, l.opensAt(target, lim, now)+demandTime)
+	}
+	waiting := b.waiting(now)
 	c.Need = waiting
 	if lim.n > 1 {
 		// Some earlier sends are about to stop counting against the limit, which makes room for as many waiting records. Request
@@ -211,13 +237,13 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	c.Ticket = b.ticket
 	needs := []need{{c.Need, c.Ticket, l.process}}
 	for _, p := range l.peers {
-		if other, ok := p.Claims[target]; ok && now-p.read < 2*grantTime {
+		if other := p.Claim(target); other.Need > 0 && now-p.read < 2*grantTime {
 			needs = append(needs, need{min(other.Need, lim.n), other.Ticket, p.Process})
 		}
 	}
 	share, spare := fairShare(l.capacity(lim, now), needs, l.process)
 	c.Count = share
-	if now-b.asked <= idleAfter && lim.n > 1 {
+	if b.active(now) && lim.n > 1 {
 		// Add only this member's fraction of the spare capacity, which no member needs now. The rest stays free, so that a member
 		// that begins to send gets a share at once.
 		c.Count += spare / max(len(needs), len(l.seats.owners))
@@ -250,8 +276,12 @@ func (b *bucket) addUsed(c state.Claim, now time.Duration) state.Claim {
 // is how many records they have sent beyond those shares. until is when those excess records stop counting against the limit.
 func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, over int64, until time.Duration) {
 	until = longAgo
+	shortTenant := strings.Contains(target, "/") && !lim.needsReports()
 	for _, p := range l.peers {
-		c := p.Claims[target]
+		c := p.Claim(target)
+		if p.Alone && shortTenant {
+			c.Count = lim.n
+		}
 		if now < lim.end(p.sending) {
 			claimed += int64(c.Count)
 		}
@@ -276,6 +306,7 @@ func (l *Limiter) grant(sequence int64, now time.Duration) {
 		l.signal() // Wake the reporter: it could not write the next report until this one was read.
 	}
 	l.survey(now)
+	l.grantWhole(now)
 	for target, b := range l.buckets {
 		if now < b.limit.raiseAt {
 			continue

@@ -18,4 +18,7 @@
 //
 // A share shrinks at once, but grows only when the records of the process that had it before have left the window. Within a
 // process, the source partitions that wait for a target take turns (queue.go).
+//
+// Retries count against their business topic's limit. A tenant's rate is one more limit, whose bucket and claim exist only around
+// the tenant's turns (tenant_rates.go).
 package targets

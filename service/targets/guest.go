@@ -61,6 +61,7 @@ func (s *Service) Join() *Guest {
 	ctx, stop := context.WithCancel(context.Background())
 	group := &guestGroup{id: "guest-" + rand.Text(), limited: setup.LimitedPatterns(s.config)}
 	g := &Guest{member: NewMember(s.config, s.topic.Cluster, s.topic.Admin, group, s.log), stop: stop}
+	g.member.UseSources(s.sources)
 	g.running.Go(func() { g.member.Run(ctx) })
 	if len(s.config.Targets.Limits) > 0 {
 		g.running.Go(func() { group.watch(ctx, s.topic.Admin, s.config.Group.ID) })

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/boottime"
 	"delay-scheduler/internal/base/wait"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/state"
 )
@@ -22,13 +23,13 @@ const (
 	idleAfter = 5 * time.Second
 	// maxBuckets is the most targets that get their own token bucket. It bounds memory, because producers can name any number of
 	// targets. Further targets share one bucket for each rate limit, for which a report has no room to request a share.
-	maxBuckets = maxPages * state.MaxClaims
+	maxBuckets = targetPages * state.MaxClaims
 	// longAgo is a time before all others. It is far enough from the minimum that arithmetic on it does not overflow.
 	longAgo = time.Duration(math.MinInt64 / 4)
 )
 
-// Limiter enforces pauses and rate limits, and implements scheduler.Limiter. It lets no record through
-// until the paused targets have been loaded.
+// Limiter enforces pauses and rate limits, and implements scheduler.Limiter and scheduler.TenantLimiter. It lets no record
+// through until the paused targets have been loaded.
 type Limiter struct {
 	targets *config.Targets
 	group   Group
@@ -42,13 +43,20 @@ type Limiter struct {
 
 	// tenantPauses is stored before pauses, so it is known whenever those are.
 	tenantPauses atomic.Pointer[state.TenantPauses]
+	business     func(target string) string // see setup.Sources.BusinessOf
 
-	mu       sync.Mutex // guards what follows
-	limits   []limit    // one for each entry of targets.limits
-	buckets  map[string]*bucket
-	overflow []*bucket // one shared bucket for each limit, for targets beyond maxBuckets
+	mu       sync.Mutex         // guards what follows
+	limits   []limit            // one for each entry of targets.limits
+	buckets  map[string]*bucket // by topic, or by TOPIC/TENANT
+	overflow []*bucket          // one shared bucket for each limit, for targets beyond maxBuckets
 	pages    pageSizes
 	seats    seats
+
+	targetBuckets int           // how many of buckets are not tenants'
+	tenantSlots   int           // the slots of the other buckets on the pages
+	tenantRefused time.Duration // when a tenant last found no room for its bucket
+	batchUntil    time.Duration // no tenant wakes the reporter before this time
+	alone         bool          // the last report had state.Limits.Alone
 
 	peers   map[string]*peer         // the last report of each other process, by process id
 	silent  []int                    // the indexes in seats.names of the owners with no recent rate-limit report
@@ -78,9 +86,10 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 		peers: map[string]*peer{}, relayed: map[string]time.Duration{},
 		unread: longAgo, readBack: longAgo, lentUntil: longAgo,
 		senders: map[string]sender{}, reportUntil: longAgo, resumed: make(chan struct{}, 1),
+		business: func(target string) string { return target }, tenantRefused: longAgo, batchUntil: longAgo,
 	}
 	for i := range l.limits {
-		l.limits[i] = limit{window: windowOf(targets.Limits[i]), raiseAt: longAgo, sharedAt: longAgo}
+		l.limits[i] = limit{window: windowOf(targets.Limits[i]), index: i, raiseAt: longAgo, sharedAt: longAgo}
 		l.overflow = append(l.overflow, newBucket(&l.limits[i], longAgo))
 	}
 	return l
@@ -89,7 +98,7 @@ func newLimiter(targets *config.Targets, group Group) *Limiter {
 // MostLimited returns how many rate-limited targets can be active in a process at once.
 func MostLimited(targets *config.Targets) (n int) {
 	for _, limit := range targets.Limits {
-		for _, pattern := range limit.Topics {
+		for _, pattern := range limit.TargetPatterns() {
 			if !delay.ValidTopic(pattern) {
 				return maxBuckets
 			}
@@ -129,13 +138,13 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	if limit, stopped := l.stopped(target); stopped {
 		return 0, limit
 	}
-	lim := l.limitOf(target)
+	name, lim := l.limitOf(target, "")
 	if lim == nil {
 		return n, scheduler.Limit{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.bucket(target, lim, now)
+	b := l.bucket(name, lim, now)
 	may, limit, _ := l.take(b, &b.direct, n, n, now)
 	return may, limit
 }
@@ -154,24 +163,27 @@ func (l *Limiter) settle(now time.Duration) {
 
 // GiveBack implements scheduler.Limiter. It refunds only records that Take has allowed since the last call of settle.
 func (l *Limiter) GiveBack(target string, n int) {
-	lim := l.limitOf(target)
+	name, lim := l.limitOf(target, "")
 	if lim == nil {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.buckets[target]
+	b := l.buckets[name]
 	if b == nil {
-		b = l.overflow[l.targets.LimitFor(target)]
+		b = l.overflow[lim.index]
 	}
 	b.giveBack(&b.direct, n, b.asked)
 }
 
-func (l *Limiter) limitOf(target string) *limit {
-	if i := l.targets.LimitFor(target); i >= 0 {
-		return &l.limits[i]
+// limitOf returns the limit of a target, or of its tenant id unless that is empty, and the name of the bucket that counts the
+// records. lim is nil if there is no limit.
+func (l *Limiter) limitOf(target, id string) (name string, lim *limit) {
+	topic, i := l.targets.LimitOf(target, l.business(target), id)
+	if i < 0 {
+		return "", nil
 	}
-	return nil
+	return tenant.Join(topic, id), &l.limits[i]
 }
 
 // bucket returns a target's token bucket, and creates it if needed. A new target instead gets the one bucket that its rate limit
@@ -181,12 +193,13 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 	if b != nil {
 		return b
 	}
-	shared := l.overflow[l.targets.LimitFor(target)]
-	if len(l.buckets) >= maxBuckets || shared.taken > 0 {
+	shared := l.overflow[lim.index]
+	if l.targetBuckets >= maxBuckets || shared.taken > 0 {
 		return shared
 	}
 	b = newBucket(lim, now)
-	b.page = l.pages.add()
+	b.page = l.pages.add(1)
+	l.targetBuckets++
 	b.sends = shared.sends // Copy the shared bucket's recent sends: some may have gone to this target.
 	l.buckets[target] = b
 	b.sends.entries = slices.Clone(b.sends.entries)
@@ -198,13 +211,22 @@ func (l *Limiter) take(b *bucket, p *pace, n, waiting int, now time.Duration) (i
 	allowance := l.allowance(b, now)
 	may, again := b.take(p, n, waiting, allowance, l.maxInFlight(b.limit), now)
 	if allowance == 0 && !b.announced {
-		b.announced = true
-		l.signal()
+		b.announced = l.signalFor(b, now)
 	}
 	return may, scheduler.Limit{Rate: b.limit.rate(max(allowance, 1))}, again // A rate of 0 would mean no limit.
 }
 
 func (l *Limiter) signal() { wait.Signal(l.wake) }
+
+// signalFor wakes the reporter for a bucket, and reports whether it has. Tenants come and go by the hundred each second, so they
+// wait for each other's report.
+func (l *Limiter) signalFor(b *bucket, now time.Duration) bool {
+	if b.tenant != nil && now < l.batchUntil {
+		return false
+	}
+	l.signal()
+	return true
+}
 
 // dropIdle deletes the buckets of idle targets, and the senders that have stopped waiting. active says whether any buckets are left.
 func (l *Limiter) dropIdle(now time.Duration) (active bool) {
@@ -216,9 +238,16 @@ func (l *Limiter) dropIdle(now time.Duration) (active bool) {
 	l.observe(now)
 	for target, b := range l.buckets {
 		b.queue.scan(now)
-		if b.idle(now) {
-			delete(l.buckets, target)
+		if !b.idle(now) {
+			continue
+		}
+		delete(l.buckets, target)
+		if b.tenant == nil {
 			l.pages[b.page]--
+			l.targetBuckets--
+		} else {
+			l.pages[b.page] -= b.tenant.slots
+			l.tenantSlots -= b.tenant.slots
 		}
 	}
 	return len(l.buckets) > 0
@@ -241,12 +270,13 @@ func (l *Limiter) awaitingReports() (targets []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for target, b := range l.buckets {
-		if l.unreported && b.limit.needsReports() && len(b.queue.lanes) > 0 {
-			targets = append(targets, target)
+		waits := len(b.queue.lanes) > 0 || b.tenant != nil && b.tenant.wanted > 0
+		if l.unreported && b.limit.needsReports() && waits {
+			targets = append(targets, tenant.Mask(true).Joined(target))
 		}
 	}
 	slices.Sort(targets)
-	return targets
+	return slices.Compact(targets)
 }
 
 // overflowing returns the patterns of the rate limits with targets that have recently found no bucket of their own.
@@ -255,7 +285,7 @@ func (l *Limiter) overflowing() (patterns []string) {
 	defer l.mu.Unlock()
 	for i, b := range l.overflow {
 		if l.boot()-b.asked <= idleAfter {
-			patterns = append(patterns, l.targets.Limits[i].Topics...)
+			patterns = append(patterns, l.targets.Limits[i].TargetPatterns()...)
 		}
 	}
 	return patterns
@@ -267,11 +297,11 @@ func (l *Limiter) shares(now time.Duration) (rates []float64, fallback bool) {
 	rates = make([]float64, len(l.limits))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for target, b := range l.buckets {
+	for _, b := range l.buckets {
 		lim := b.limit
-		i := l.targets.LimitFor(target)
+		i := lim.index
 		switch {
-		case now-b.asked > grantTime:
+		case b.tenant != nil, now-b.asked > grantTime:
 		case l.usesSlots(lim, now):
 			rates[i] += lim.rate(lim.n) / float64(len(l.seats.names))
 		default:

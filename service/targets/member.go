@@ -26,7 +26,7 @@ import (
 const ReasonState = "target_state"
 
 const (
-	// reasonCount is the code for more active rate-limited targets than a process can limit separately.
+	// reasonCount is the code for more active rate-limited targets or tenants than a process can limit separately.
 	reasonCount = "limited_targets"
 	// reasonPrevious is the code for a previous group's pause on which no operator has decided.
 	reasonPrevious = "previous_pause"
@@ -95,6 +95,9 @@ func NewMember(c *config.Config, cluster connection.Options, admin *kafkaadmin.A
 		topic: state.Topic{Name: c.StateTopic(), Cluster: cluster, Admin: admin, Log: log},
 	}
 }
+
+// UseSources makes a redelivery topic count against its business topic. Call it before Run, and before the Limiter is used.
+func (m *Member) UseSources(sources *setup.Sources) { m.Limiter.business = sources.BusinessOf }
 
 // Run reads the state topic and writes reports until ctx ends.
 func (m *Member) Run(ctx context.Context) {
@@ -281,6 +284,10 @@ func (m *Member) Troubles() []kafkaio.Trouble {
 		troubles = append(troubles, kafkaio.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
 			"more than %d rate-limited targets are active in this process, so further ones under %s do not get their rates: "+
 				"limit fewer targets, or spread them over more members or groups", maxBuckets, Names(patterns))})
+	}
+	if m.Limiter.refusesTenants() {
+		troubles = append(troubles, kafkaio.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
+			"%d tenants are using their rates in this process, so further ones wait: give fewer tenants a rate, or add members", maxTenantSlots)})
 	}
 	return troubles
 }

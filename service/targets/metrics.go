@@ -11,6 +11,7 @@ import (
 
 // The label values of these metrics are bounded: operators choose the paused targets, and the configuration lists
 // the rate limits. Rate-limited targets get no label of their own, because producers choose their names.
+// No label names a tenant.
 var (
 	pausedDesc   = prometheus.NewDesc("delay_scheduler_target_paused", "1 for each paused target.", []string{"target"}, nil)
 	limitDesc    = prometheus.NewDesc("delay_scheduler_target_rate_limit", "Records a second that the group may send to each target of an entry of targets.limits.", []string{"limit", "topics"}, nil)
@@ -35,7 +36,11 @@ func (m *Member) Collect(ch chan<- prometheus.Metric) {
 	}
 	shares, failing := m.Limiter.shares(boottime.Now())
 	for i, limit := range m.config.Targets.Limits {
-		labels := []string{strconv.Itoa(i), strings.Join(limit.Topics, ",")}
+		patterns := limit.TargetPatterns()
+		if len(patterns) == 0 {
+			continue
+		}
+		labels := []string{strconv.Itoa(i), strings.Join(patterns, ",")}
 		gauge(limitDesc, limit.PerSecond(), labels...)
 		gauge(shareDesc, shares[i], labels...)
 	}

@@ -12,14 +12,15 @@ import (
 type pace struct {
 	limiter *Limiter
 	target  string
+	name    string // of the bucket
 	limit   *limit
 
 	// Limiter.mu guards what follows.
 	bucket       *bucket // the target's rate-limit state that the last Take used
 	taken        int     // how many of bucket.taken were allowed to this sender
 	waiting      int     // the records that the last Take left waiting
-	served       int64   // a running count of records allowed, which the queue compares between senders
-	weight       float64
+	served       float64 // the records allowed so far, divided by weight, which the queue compares between senders
+	weight       float64 // 0 means 1
 	queued       bool
 	asked        time.Duration
 	refusedUntil time.Duration
@@ -27,8 +28,8 @@ type pace struct {
 
 // Pace implements scheduler.Limiter.
 func (l *Limiter) Pace(target string) scheduler.Pace {
-	if lim := l.limitOf(target); lim != nil {
-		return &pace{limiter: l, target: target, limit: lim}
+	if name, lim := l.limitOf(target, ""); lim != nil {
+		return &pace{limiter: l, target: target, name: name, limit: lim}
 	}
 	return nil
 }
@@ -36,12 +37,29 @@ func (l *Limiter) Pace(target string) scheduler.Pace {
 // Take implements scheduler.Pace.
 func (p *pace) Take(n, waiting int, now time.Duration) (int, scheduler.Limit, time.Duration) {
 	l := p.limiter
+	if n == 0 && waiting == 0 {
+		p.leave()
+		return 0, scheduler.Limit{}, 0
+	}
 	if limit, stopped := l.stopped(p.target); stopped {
 		return 0, limit, 0
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.bucket(p.target, p.limit, now)
+	p.use(l.bucket(p.name, p.limit, now))
+	return l.take(p.bucket, p, n, waiting, now)
+}
+
+// leave gives up the sender's place in its queue.
+func (p *pace) leave() {
+	p.limiter.mu.Lock()
+	defer p.limiter.mu.Unlock()
+	if p.bucket != nil {
+		p.bucket.queue.serve(p, 0, 0)
+	}
+}
+
+func (p *pace) use(b *bucket) {
 	if old := p.bucket; old != b {
 		if old != nil {
 			old.queue.serve(p, 0, 0)
@@ -49,7 +67,6 @@ func (p *pace) Take(n, waiting int, now time.Duration) (int, scheduler.Limit, ti
 		p.bucket = b
 		p.served = 0
 	}
-	return l.take(b, p, n, waiting, now)
 }
 
 // Sent implements scheduler.Pace.
@@ -66,21 +83,24 @@ func (p *pace) Sent(n int, now time.Duration) {
 func (p *pace) Weigh(weight float64) {
 	p.limiter.mu.Lock()
 	defer p.limiter.mu.Unlock()
+	if p.queued && weight != p.weight {
+		p.bucket.queue.changed = true
+	}
 	p.weight = weight
 }
 
 // meter counts a target's records in flight, and implements forward.Meter.
 type meter struct {
 	limiter *Limiter
-	target  string
+	name    string // of the bucket
 	limit   *limit
 }
 
 // Meter returns the forward.Meter to which the forwarder must report its sends to a target, or nil if the target
 // has no rate limit.
 func (l *Limiter) Meter(target string) forward.Meter {
-	if lim := l.limitOf(target); lim != nil {
-		return &meter{l, target, lim}
+	if name, lim := l.limitOf(target, ""); lim != nil {
+		return &meter{l, name, lim}
 	}
 	return nil
 }
@@ -90,7 +110,7 @@ func (m *meter) Begin(n int) {
 	l := m.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bucket(m.target, m.limit, l.boot()).taken += n
+	l.bucket(m.name, m.limit, l.boot()).taken += n
 }
 
 // End implements forward.Meter. It updates the same rate-limit state (bucket) as Begin did, because a target keeps its bucket
@@ -100,7 +120,7 @@ func (m *meter) End(n int, produced bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.boot()
-	b := l.bucket(m.target, m.limit, now)
+	b := l.bucket(m.name, m.limit, now)
 	b.taken -= n
 	if produced {
 		b.sends.add(n, m.limit.end(now))

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,19 +13,32 @@ import (
 // as several records (pages). To the others, each page is a process of its own on the same seat.
 
 const (
-	// maxPages bounds the traffic: a full page has about 60 kB, and is written five times a second.
-	maxPages = 4
+	// targetPages and tenantPages bound the traffic: a full page has about 60 kB, and is written five times a second. Targets and
+	// tenants share the pages, so that a few of each need only one.
+	targetPages = 4
+	tenantPages = 12
+	maxPages    = targetPages + tenantPages
 	// pageSeparator stands between the process id and the number of each page but the first.
 	pageSeparator = "/"
+	// slotBytes is the room that a page has for each claim's name. It holds any topic's, with its quotes.
+	slotBytes = 252
 )
 
-// pageSizes counts the targets on each page. A target stays on its page, because a move would hide its claim for a moment.
+// pageSizes counts the slots in use on each page. A claim stays on its page, because a move would hide it for a moment.
 type pageSizes [maxPages]int
 
-// add counts a target on the first page with room, and returns that page.
-func (s *pageSizes) add() (page int) {
-	page = slices.IndexFunc(s[:], func(n int) bool { return n < state.MaxClaims })
-	s[page]++
+// slotsOf returns how many slots a claim takes. That is one, unless a tenant's name is very long.
+func slotsOf(name string) int {
+	quoted, _ := json.Marshal(name) // Marshal cannot fail for a string.
+	return 1 + len(quoted)/slotBytes
+}
+
+// add takes slots on the first page with room, and returns that page, or -1.
+func (s *pageSizes) add(slots int) (page int) {
+	page = slices.IndexFunc(s[:], func(n int) bool { return n+slots <= state.MaxClaims })
+	if page >= 0 {
+		s[page] += slots
+	}
 	return page
 }
 
@@ -41,7 +55,10 @@ func (s *pageSizes) used() int {
 func (l *Limiter) newPages(role state.Role, promoted bool) []*state.Limits {
 	pages := make([]*state.Limits, l.pages.used())
 	for i := range pages {
-		page := &state.Limits{Process: l.process, Sequence: l.sequence, Claims: map[string]state.Claim{}, Role: role, Promoted: promoted}
+		page := &state.Limits{Process: l.process, Sequence: l.sequence, Role: role, Promoted: promoted}
+		page.Claims = map[string]state.Claim{}
+		page.Tenants = map[string]state.Claim{}
+		page.Alone = l.alone && i == 0
 		if i > 0 {
 			page.Process += pageSeparator + strconv.Itoa(i)
 		}

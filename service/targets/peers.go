@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -73,10 +74,10 @@ func (l *Limiter) notePeer(p *peer, now time.Duration) {
 		// Report at once if the shares of a rate limit should be divided anew. Either the other process now needs part of a limit
 		// that we are using, or it has given up part of a limit of which we got much less than we requested.
 		for target, b := range l.buckets {
-			c := p.Claims[target]
-			before := old.Claims[target]
+			c := p.Claim(target)
+			before := old.Claim(target)
 			if c.Need > 0 && before.Need == 0 && b.claimed > 0 || c.Count < before.Count && b.at(now) < b.claimed-b.claimed/4 {
-				l.signal()
+				l.signalFor(b, now)
 			}
 		}
 	}
@@ -168,8 +169,9 @@ func (l *Limiter) survey(now time.Duration) {
 // any. It covers only records that may still count against a very slow rate limit (see longWindow). This member includes them in
 // its own reports, so they stay known after compaction removes the other process's last report.
 func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
-	for target, c := range p.Claims {
-		lim := l.limitOf(target)
+	for target, c := range p.AllClaims {
+		topic, id, _ := tenant.Split(target)
+		name, lim := l.limitOf(topic, id)
 		if lim == nil {
 			l.relay(target, p, c, now)
 			continue
@@ -181,10 +183,16 @@ func (l *Limiter) inherit(p *peer, now time.Duration) (found bool) {
 		if c.Count > 0 {
 			until = max(until, lim.end(p.sending))
 		}
-		if until > now {
-			b := l.bucket(target, lim, now)
+		if until <= now {
+			continue
+		}
+		found = true
+		open := l.bucket
+		if id != "" {
+			open = l.tenantBucket
+		}
+		if b := open(name, lim, now); b != nil {
 			b.inherited = max(b.inherited, until)
-			found = true
 		}
 	}
 	return found
@@ -206,12 +214,14 @@ func (l *Limiter) relay(target string, p *peer, c state.Claim, now time.Duration
 
 // addRelayed adds the relayed records that still count against their limits to a page, as far as it has room.
 func (l *Limiter) addRelayed(page *state.Limits, now time.Duration) {
+	room := state.MaxClaims - l.pages[0]
 	for target, until := range l.relayed {
 		switch {
 		case until <= now:
 			delete(l.relayed, target)
-		case len(page.Claims) < state.MaxClaims:
-			page.Claims[target] = state.Claim{Over: 1, OverMillis: (until - now + time.Millisecond - 1).Milliseconds()}
+		case slotsOf(target) <= room:
+			room -= slotsOf(target)
+			page.SetClaim(target, state.Claim{Over: 1, OverMillis: (until - now + time.Millisecond - 1).Milliseconds()})
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -10,12 +11,20 @@ import (
 // may have to wait for it to take its turn.
 const laneTimeout = 500 * time.Millisecond
 
+const (
+	// leastPart is the smallest part of a rate that a sender gets, whatever its weight.
+	leastPart = 0.001
+	// rebaseAt keeps pace.served low enough to count single records of the heaviest sender.
+	rebaseAt = 1e6
+)
+
 // queue shares a target's rate limit fairly among this process's senders (the lanes of its source partitions). No sender may
-// get more than a small batch of records ahead of the one that has been allowed the fewest.
+// get more than a small batch of records ahead of the one that has been allowed the fewest for its weight.
 type queue struct {
 	lanes   []*pace
-	least   int64 // how many records the least-served sender has been allowed (pace.served); it never falls
-	changed bool  // least may be out of date
+	least   float64 // the lowest pace.served
+	weight  float64 // the sum of the senders' weights
+	changed bool    // least or weight may be out of date
 	scanned time.Duration
 }
 
@@ -31,23 +40,29 @@ func (q *queue) allow(p *pace, round float64, now time.Duration) int {
 		p.queued = true
 		p.served = max(p.served, q.least)
 		q.lanes = append(q.lanes, p)
+		q.weight += cmp.Or(p.weight, 1)
 		q.changed = true
 	}
 	if len(q.lanes) == 1 {
 		q.least = p.served
 		return math.MaxInt
 	}
-	end := q.least + int64(math.Ceil(round/float64(len(q.lanes))))
-	if joins && p.waiting == 0 { // A new sender waits for the next round. One that timed out with records waiting is not new.
+	lanes := float64(len(q.lanes))
+	end := q.least + math.Ceil(round/lanes)*lanes/q.weight
+	weight := q.weightOf(p)
+	p.served = min(p.served, end+1/weight) // A record that was sent under other weights costs no more than it would now.
+	if joins && p.waiting == 0 {           // A new sender waits for the next round. One that timed out with records waiting is not new.
 		p.served = max(p.served, end)
 	}
-	return int(max(end-p.served, 0))
+	return int(math.Ceil(max(end-p.served, 0) * weight))
 }
+
+func (q *queue) weightOf(p *pace) float64 { return max(cmp.Or(p.weight, 1), leastPart*q.weight) }
 
 // serve notes that the sender p was allowed n records, and how many it still has waiting. With none waiting, p leaves the queue.
 func (q *queue) serve(p *pace, n, waiting int) {
-	q.changed = q.changed || p.served <= q.least && (n > 0 || waiting == 0)
-	p.served += int64(n)
+	q.changed = q.changed || waiting == 0 || p.served <= q.least && n > 0
+	p.served += float64(n) / q.weightOf(p)
 	p.waiting = waiting
 	if waiting == 0 && p.queued {
 		p.queued = false
@@ -56,16 +71,24 @@ func (q *queue) serve(p *pace, n, waiting int) {
 }
 
 func (q *queue) scan(now time.Duration) {
-	least := int64(math.MaxInt64)
+	least := math.Inf(1)
+	q.weight = 0
 	q.lanes = slices.DeleteFunc(q.lanes, func(p *pace) bool {
 		p.queued = now-p.asked < laneTimeout
 		if p.queued {
 			least = min(least, p.served)
+			q.weight += cmp.Or(p.weight, 1)
 		}
 		return !p.queued
 	})
 	if len(q.lanes) > 0 {
 		q.least = least
+	}
+	if q.least > rebaseAt {
+		for _, p := range q.lanes {
+			p.served -= q.least
+		}
+		q.least = 0
 	}
 	q.changed = false
 	q.scanned = now

@@ -39,6 +39,8 @@ func (s *seats) same(other *seats) bool {
 // limit is one entry of targets.limits, with the state that all targets under that entry share.
 type limit struct {
 	window
+	index int  // in targets.limits
+	whole bool // this member has been granted the whole rate of each tenant, without a claim for each; see grantWhole
 
 	// settling is this member's default share of the limit until settledAt. It may be lower than usual, because records that other
 	// members sent before the last rebalance may still count against the limit.

@@ -18,6 +18,7 @@ import (
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/scheduler"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -107,6 +108,9 @@ func (s *simulation) upTo(d time.Duration) time.Duration { return time.Duration(
 func (s *simulation) start(name string, arrivals ...float64) *process {
 	p := &process{s: s, name: name, id: name + "-" + strconv.Itoa(s.r.Int())}
 	m := NewMember(s.config, connection.Options{}, nil, p, zap.NewNop())
+	sources, err := setup.NewSources(s.config)
+	require.NoError(s.t, err)
+	m.UseSources(sources)
 	skew := s.upTo(minSlot / 4)
 	m.Limiter.process, m.Limiter.wall = p.id, func() time.Time { return epoch.Add(s.now + skew) }
 	m.Limiter.boot = func() time.Duration { return s.now }

@@ -2,8 +2,7 @@ package state
 
 import (
 	"errors"
-
-	"delay-scheduler/delay"
+	"strings"
 )
 
 // maxCount is the upper bound of the numbers in a Claim. It equals the highest allowed rate, and exceeds the
@@ -18,7 +17,11 @@ type Limits struct {
 	Seat     string           `json:"seat,omitempty"` // the member's instance id, or else its member id; empty for a non-member
 	Sequence int64            `json:"seq"`            // increases by one with each report of the process
 	Claims   map[string]Claim `json:"claims,omitempty"`
-	Role     Role             `json:"role,omitempty"`
+	// Tenants has the claims for tenants' rates, by TOPIC/TENANT. Release 1.1.0 would refuse such a key in Claims.
+	Tenants map[string]Claim `json:"tenants,omitempty"`
+	// Alone claims the whole rate of every tenant whose window is at most two seconds.
+	Alone bool `json:"alone,omitempty"`
+	Role  Role `json:"role,omitempty"`
 	// Owners is the number by which a process with RoleOwner divides the limits, or 0 if the report does not say.
 	Owners int `json:"owners,omitempty"`
 	// Promoted marks the first report of a process that has been a standby for a while, and so has not just replaced another.
@@ -35,7 +38,7 @@ const (
 	RoleStandby Role = "standby" // none
 )
 
-// Claim is a process's request for a share of one target's rate limit. Counts are records in the limit's sliding
+// Claim is a process's request for a share of one target's or tenant's rate limit. Counts are records in the limit's sliding
 // time window.
 type Claim struct {
 	Count int `json:"count,omitempty"` // the requested share: the most records that the process may have in the time window
@@ -48,18 +51,46 @@ type Claim struct {
 	Ticket int64 `json:"ticket,omitempty"`
 }
 
+// Claim returns the claim for a topic or a TOPIC/TENANT.
+func (l *Limits) Claim(name string) Claim {
+	if strings.Contains(name, "/") {
+		return l.Tenants[name]
+	}
+	return l.Claims[name]
+}
+
+// SetClaim sets the claim for a topic or a TOPIC/TENANT. The maps must not be nil.
+func (l *Limits) SetClaim(name string, c Claim) {
+	if strings.Contains(name, "/") {
+		l.Tenants[name] = c
+		return
+	}
+	l.Claims[name] = c
+}
+
+// AllClaims yields the claims for topics and for tenants.
+func (l *Limits) AllClaims(yield func(string, Claim) bool) {
+	for _, claims := range []map[string]Claim{l.Claims, l.Tenants} {
+		for name, c := range claims {
+			if !yield(name, c) {
+				return
+			}
+		}
+	}
+}
+
 func (l *Limits) validate() error {
 	if l == nil {
 		return nil
 	}
-	if l.Process == "" || len(l.Process) > MaxText || len(l.Seat) > MaxText || len(l.Claims) > MaxClaims {
+	if l.Process == "" || len(l.Process) > MaxText || len(l.Seat) > MaxText || len(l.Claims)+len(l.Tenants) > MaxClaims {
 		return errors.New("the report has no valid process id, or too many claims")
 	}
-	for target, c := range l.Claims {
+	for name, c := range l.AllClaims {
 		count := int64(c.Count)
 		need := int64(c.Need)
 		over := int64(c.Over)
-		if !delay.ValidTopic(target) || min(count, need, over, c.OverMillis, c.Ticket) < 0 || max(count, need, over, c.OverMillis) > maxCount {
+		if !ValidTarget(name) || min(count, need, over, c.OverMillis, c.Ticket) < 0 || max(count, need, over, c.OverMillis) > maxCount {
 			return errors.New("the report has an invalid claim")
 		}
 	}

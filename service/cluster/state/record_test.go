@@ -29,9 +29,13 @@ func TestStateRecordFormatV1StaysReadable(t *testing.T) {
 		{"report", []byte(`{"v":1,"member":"m","applied":7}`), Entry{Report: &Report{Member: "m", Applied: 7}}},
 		{"report", []byte(`{"v":1,"member":"m","applied":0,"checkpoint":{"below":1}}`), Entry{Report: &Report{Member: "m", Checkpoint: []byte(`{"below":1}`)}}},
 		{"resumed/a", []byte(`{"v":1,"at_ms":5}`), Entry{Target: "a", Resumed: time.UnixMilli(5).UTC()}},
-		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, "", 0, false}}}},
-		{"report", []byte(promotedReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, 0, true}}}},
-		{"report", []byte(strings.Replace(promotedReport, `"promoted"`, `"owners":2,"promoted"`, 1)), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, RoleOwner, 2, true}}}},
+		{"report", []byte(claimsReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, map[string]Claim{"a": {2, 3, 4, 5, 6}}, nil, false, "", 0, false}}}},
+		{"report", []byte(promotedReport), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, nil, false, RoleOwner, 0, true}}}},
+		{"report", []byte(strings.Replace(promotedReport, `"promoted"`, `"owners":2,"promoted"`, 1)), Entry{Report: &Report{Member: "m", Limits: &Limits{"p", "s", 1, nil, nil, false, RoleOwner, 2, true}}}},
+		{
+			"report", []byte(`{"v":1,"member":"m","applied":0,"limits":{"process":"p","seq":1,"tenants":{"a/b c":{"count":2}},"alone":true}}`),
+			Entry{Report: &Report{Member: "m", Limits: &Limits{Process: "p", Sequence: 1, Tenants: map[string]Claim{"a/b c": {Count: 2}}, Alone: true}}},
+		},
 	} {
 		got, err := parse([]byte(c.key), c.value)
 		require.NoError(t, err)
