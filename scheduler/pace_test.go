@@ -43,6 +43,8 @@ func (p fakePace) Sent(n int, _ time.Duration) {
 	p.f.sent += n
 }
 
+func (fakePace) Weigh(float64) {}
+
 func TestRecordsAreSentWhenRateLimiterAllows(t *testing.T) {
 	withHarness(t, func(t *testing.T, w *harness) {
 		pacer := &fakePacer{fakeLimiter: w.limits(), interval: 70 * time.Millisecond} // not a multiple of admission.Tick

@@ -145,3 +145,64 @@ func TestRecordSetAsideDoesNotOvertakeAnUnnamedOne(t *testing.T) {
 		})
 	}
 }
+
+func TestNamedRecordsKeepTheirOrderIfTheirPartitionFailsDuringTheSearch(t *testing.T) {
+	for _, dueOrder := range []bool{false, true} {
+		withHarness(t, func(t *testing.T, w *harness) {
+			w.source.DueOrder = dueOrder
+			w.topic.keys = 1
+			w.out.capacity = 1
+			w.out.ack = 100 * time.Millisecond
+			w.searching()
+			first := w.topic.addNamed("first", "a", time.Second)
+			second := w.topic.addNamed("second", "a", time.Second)
+			third := w.topic.addNamed("third", "a", 63*time.Second)
+			w.after(time.Minute)
+			w.start()
+			w.after(2 * time.Second)
+			w.isolate(delay.Part{Index: 0, Of: 1})
+			w.after(3 * time.Second)
+			w.search()
+			w.after(2 * time.Second)
+			w.isolate()
+			w.after(2 * time.Second)
+			require.Equal(t, []int64{first, second, third}, w.offsets())
+		})
+	}
+}
+
+func TestNamedRecordIsOvertakenOnlyAfterItHasWaited(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.source.DueOrder = true
+		w.searching()
+		old := w.topic.addNamed("old", "a", time.Second)
+		named := w.topic.addNamed("new", "a", 65*time.Second)
+		unnamed := w.topic.add("a", 65*time.Second)
+		w.after(time.Minute)
+		w.start()
+		w.after(5*time.Second + setAsideAfter/2)
+		w.search()
+		w.after(2 * time.Second)
+		require.Equal(t, []int64{old, named, unnamed}, w.offsets())
+	})
+}
+
+func TestOvertakingEndsWithTheSearch(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.source.DueOrder = true
+		w.out.capacity = 1
+		w.out.ack = 100 * time.Millisecond
+		w.searching()
+		for i := range 100 {
+			w.topic.addNamed(strconv.Itoa(i), "a", time.Second)
+		}
+		named := w.topic.addNamed("new", "a", 65*time.Second)
+		unnamed := w.topic.add("a", 65*time.Second)
+		w.after(time.Minute)
+		w.start()
+		w.after(3 * time.Second)
+		w.search()
+		w.after(time.Minute)
+		require.Equal(t, []int64{named, unnamed}, w.offsets()[100:])
+	})
+}

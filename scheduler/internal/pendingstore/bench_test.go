@@ -42,7 +42,7 @@ func addAndComplete(n, spread int64) {
 	for s.Offsets().Pending() > 0 {
 		s.Pop(spread)
 		s.EachLane(func(l *Lane) {
-			sent = append(sent[:0], s.Next(l, Chunk, func(string) []delay.Part { return nil })...)
+			sent = append(sent[:0], s.Next(l, Chunk)...)
 			l.Sent(len(sent), 0)
 		})
 		for _, e := range sent {

@@ -118,11 +118,17 @@ func (l *Lane) Sent(n int, boot time.Duration) {
 	if n > 0 {
 		l.inFlight += n
 		l.ready.drop(n)
-		l.refusedSince = 0
-		l.probedAt = 0
+		l.endRefusing()
 	} else if l.refusedSince == 0 {
 		l.refusedSince = boot
 	}
+}
+
+// endRefusing is also for a lane whose next records have left without a send. A refusing lane refetches one record a second, which
+// is too slow to get through a backlog of those.
+func (l *Lane) endRefusing() {
+	l.refusedSince = 0
+	l.probedAt = 0
 }
 
 // Refusing reports whether the forwarder has refused all of the lane's records for at least refusingAfter.
@@ -206,7 +212,10 @@ func (n laneName) withPart(p delay.Part) laneName {
 	return n
 }
 
-func (l *Lane) isPartOf(whole *Lane) bool { return l.withPart(whole.Part) == whole.laneName }
+func (n laneName) withAside(aside bool) laneName {
+	n.aside = aside
+	return n
+}
 
 // laneTable gives each lane a number. It reuses the numbers of empty lanes, so even if a producer invents many target names, the
 // table never has more lanes than there were pending records.

@@ -87,7 +87,7 @@ func (o *overload) plan() {
 
 func (o *overload) send(l *Lane) {
 	for room := o.r.IntN(3) * o.r.IntN(100); l.Ready() > 0; {
-		batch := o.Next(l, 100, func(string) []delay.Part { return o.parts })
+		batch := o.Isolate(l, o.Next(l, 100), func(string) []delay.Part { return o.parts })
 		if len(batch) == 0 {
 			continue
 		}

@@ -19,7 +19,7 @@ func TestSecondRestoreAfterChangeOfLaneIsNoMismatch(t *testing.T) {
 	mainPass := m.Awaited(nil)
 	m.restore(m.AwaitedPriority())
 	m.Requeue()
-	m.Next(m.Lane(0), 1, func(string) []delay.Part { return []delay.Part{{Index: 0, Of: 1}} })
+	m.Isolate(m.Lane(0), m.Next(m.Lane(0), 1), func(string) []delay.Part { return []delay.Part{{Index: 0, Of: 1}} })
 	require.Nil(t, m.Lane(0))
 	require.Equal(t, Skipped, m.Restore(mainPass[0], &m.records[0], &m.requests[0], nil))
 	m.finish()

@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"delay-scheduler/delay"
 )
 
 // A sweep leaves the queue mostly empty, so its next change moves the records. Looking for cancelled ones is no such change.
@@ -29,7 +27,7 @@ func TestNextAfterSweepOfLargeBacklogReturnsItsRecords(t *testing.T) {
 	m.Sweep(false)
 	m.Cancel(sent + 1)
 
-	next := m.Next(l, 1, func(string) []delay.Part { return nil })
+	next := m.Next(l, 1)
 	require.Len(t, next, 1)
 	require.EqualValues(t, sent, next[0].Offset)
 }
