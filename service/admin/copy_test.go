@@ -23,6 +23,7 @@ import (
 	"delay-scheduler/internal/kafkaio/progresslog"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
 	"delay-scheduler/service/targets"
@@ -457,4 +458,28 @@ func TestCopyCreatesTopicsOnMSKServerless(t *testing.T) {
 
 	require.Equal(t, offset.Same, g.loaded(g.b).Compare(g.loaded(g.a)))
 	require.Contains(t, strings.Join(plan.Warnings, "\n"), "left out min.insync.replicas=1")
+}
+
+func TestRenamedGroupIsWarnedOfPausedTenantsUntilTheyAreCopied(t *testing.T) {
+	g := newGroups(t, testkafka.Fake(t))
+	g.a.Targets.TenantHeader = "tenant"
+	g.deliver(g.a, 0, 6000, nil)
+	g.pause(g.a, "orders/acme")
+	g.pause(g.a, "orders/ended")
+	warnings := func() (found string) {
+		findings, err := Check(t.Context(), g.b)
+		require.NoError(t, err)
+		for _, f := range findings {
+			if f.ID == preflight.IDPreviousPause || f.ID == preflight.IDPaused {
+				found += f.Found
+			}
+		}
+		require.NotContains(t, found, "acme")
+		return found
+	}
+	require.Contains(t, warnings(), "2 paused tenants of orders")
+	g.resume(g.b, "orders/ended")
+	require.Contains(t, warnings(), "1 paused tenant of orders")
+	g.copy(g.a, g.b)
+	require.Equal(t, "the target has 1 paused tenant, whose records wait in their sources", warnings())
 }

@@ -129,6 +129,19 @@ func TestPauseSupportsDryRunAndIsLogged(t *testing.T) {
 	require.True(t, ok[targets.Change](f, `POST /targets/orders/resume {"by": "anna"}`).Changed)
 }
 
+func TestPauseTakesTenantOnlyFromItsField(t *testing.T) {
+	f := serve(t, admits)
+	f.refused(`POST /targets/orders/pause {"by": "anna", "tenant": ""}`, 400, "request", "tenant of orders is empty")
+	f.refused(`POST /targets/orders%2Facme/pause {"by": "anna"}`, 400, "request", "the field tenant")
+	const body = ` {"by": "anna", "tenant": "../Zoë 100%?"}`
+	require.True(t, ok[targets.Change](f, "POST /targets/orders/pause"+body).Changed)
+	require.Equal(t, "orders/../Zoë 100%?", f.logged("change request finished")["target"])
+	list := ok[targets.List](f, "GET /targets")
+	require.False(t, list.Targets[0].Paused)
+	require.Equal(t, "../Zoë 100%?", list.PausedTenants[0].Tenant)
+	require.True(t, ok[targets.Change](f, "POST /targets/orders/resume"+body).Changed)
+}
+
 func TestPauseAlsoCoversRedeliveryTopicsIfRequested(t *testing.T) {
 	f := serve(t, admits)
 	f.broker.CreateTopic("orders-billing-redelivery", 1, nil)

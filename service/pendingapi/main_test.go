@@ -50,6 +50,7 @@ func serve(t *testing.T, admits func(*http.Request) bool) *fixture {
 	t.Helper()
 	b, c := testkafka.Fake(t), config.Default()
 	c.Kafka.Brokers, c.DeadLetters.Mask = b.Addrs(), []string{"card"}
+	c.Targets.TenantHeader = "tenant"
 	b.CreateTopic("orders", 1, nil)
 	b.CreateTopic("orders-delay", 1, nil)
 	core, logs := observer.New(zap.InfoLevel)
