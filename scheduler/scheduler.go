@@ -76,6 +76,7 @@ type Scheduler struct {
 	indexBytes     atomic.Int64 // index memory of all partitions
 	refetching     atomic.Int64 // due records of all partitions that wait for payloads
 	loans          pendingstore.Loans
+	tenants        pendingstore.SharedTenants
 	passes         *passLimits
 	priorityPasses *passLimits
 	cache          *diskcache.Cache // nil: none

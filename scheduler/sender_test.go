@@ -64,7 +64,7 @@ func TestSenderObeysRateAndInFlightLimitsAndRefundsUnusedRate(t *testing.T) {
 			store := newStore(sc, func(l *pendingstore.Lane) { l.Admission = q })
 			addAll(sc, store, recordsDueAt2s(300))
 			store.Pop(2000)
-			s := newSender(sc, port, newBarrier(sc, nil), newCommitter(sc, Options{}, nil), nil)
+			s := newSender(sc, port, newBarrier(sc, nil), newCommitter(sc, Options{}, nil), Parts{})
 
 			s.send(store, tt.limits, 2000, time.Second)
 			require.Len(t, port.taken, tt.want)

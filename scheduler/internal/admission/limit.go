@@ -20,6 +20,10 @@ type Pacer interface {
 	Sent(n int)
 	// Again returns the boot time at which to offer the records that Take last denied, or 0.
 	Again() time.Duration
+	// Weigh sets the lane's part of the rate, in proportion to the weights of the other lanes that wait.
+	Weigh(weight float64)
+	// Expect says how many records wait, without offering any.
+	Expect(waiting int)
 }
 
 // Limit is an Admission that applies a target's pause and rate limit, and passes what they allow to the next Admission.
@@ -56,7 +60,7 @@ func (a *Limit) Admit(o Offer, boot time.Duration) int {
 	n := allowed
 	if a.next != nil && allowed > 0 {
 		o.Records = o.Records[:allowed]
-		o.WithheldAt = a.withheldAt
+		o.WithheldAt = max(o.WithheldAt, a.withheldAt)
 		n = a.next.Admit(o, boot)
 		if n < allowed {
 			a.limiter.GiveBack(a.target, allowed-n)
@@ -81,6 +85,20 @@ func (a *Limit) Again() time.Duration {
 		return 0
 	}
 	return a.pacer.Again()
+}
+
+// Weigh is Pacer.Weigh. The receiver may be nil.
+func (a *Limit) Weigh(weight float64) {
+	if a != nil && a.pacer != nil {
+		a.pacer.Weigh(weight)
+	}
+}
+
+// Leave says that the lane's records no longer wait for the rate limit. The receiver may be nil.
+func (a *Limit) Leave() {
+	if a != nil && a.pacer != nil {
+		a.pacer.Expect(0)
+	}
 }
 
 // Withholding reports whether the lane's records wait for a pause or a rate limit.

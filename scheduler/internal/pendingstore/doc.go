@@ -7,6 +7,7 @@
 //	ready         readyQueue    due, with its payload, next to be sent
 //	refetching    refetchSet    due, and waits for its payload or that of a predecessor
 //	evicted       evictedQueue  due, for a lane that is too slow to need its payload yet
+//	sorted        tenantQueue   due, without its payload, and waits for its tenant's turn
 //	in flight     the caller    between Lane.Sent and Store.Finish
 //	awaiting DLQ  dlqQueue      rejected by its target while the DLQ accepts nothing
 //
@@ -22,6 +23,8 @@
 // The records of all lanes leave the index in one common due order. Only a paused target's backlog may be overtaken by other lanes;
 // see the type pauses. A lane sorts what has left the index by due time. Without Config.DueOrder, it may sort an overdue backlog
 // beyond memory by offset (order.go).
+//
+// A due record can move to another lane (move.go). With a tenant header, tenants get lanes (tenants.go) and take turns (turns.go).
 //
 // # Memory
 //

@@ -22,6 +22,7 @@ type Lane struct {
 	Admission admission.Admission // nil: unlimited
 	Limit     *admission.Limit    // the part of Admission that pauses and caps the rate; may be nil
 	Excuser   admission.Excuser   // nil: attempts always count
+	Rate      TenantRate          // nil unless the lane is a tenant's, and that has a rate
 	// Paused reports whether the target is paused, without offering it a record. It is nil if that cannot be known.
 	Paused func() bool
 	// Parked reports in the same way whether the forwarder has found the target failing. It is nil if that cannot be known.
@@ -47,6 +48,10 @@ type Lane struct {
 	ready   readyQueue
 	evicted evictedQueue
 
+	tenants    *tenants      // the records that were sorted out of this lane; nil: none
+	sorting    bool          // its records go to their tenants, so its Admission does not slow it
+	stuckSince time.Duration // boot time since which it has had records that it could not send; kept only with tenants
+
 	indexedFrom int64 // none of the lane's records in the index is due earlier
 
 	delivery   deliveryRate
@@ -67,10 +72,54 @@ type laneName struct {
 	// Part is the failing target partition that this lane is for. It is zero for the target's main lane, which serves all other
 	// partitions.
 	Part     delay.Part
-	released bool // an operator has released these held records; commits track them separately
-	expired  bool // this DLQ lane is for valid records that cannot be sent before their deadline
-	aside    bool // the lane has named records that the target's other records may pass; see Store.SetNamedAside
+	released bool         // an operator has released these held records; commits track them separately
+	expired  bool         // this DLQ lane is for valid records that cannot be sent before their deadline
+	aside    bool         // the lane has named records that the target's other records may pass; see Store.SetNamedAside
+	tenant   *tenantQueue // the lane is that tenant's; see Store.SortByTenant
 }
+
+// homeName returns the name of the lane that the records of this one come from, or its own.
+func (n laneName) homeName() laneName {
+	n.aside = false
+	n.tenant = nil
+	return n
+}
+
+// Tenant returns the name of the tenant whose lane this is, and the lane that its records come from. Other lanes return themselves.
+func (l *Lane) Tenant() (name string, home *Lane) {
+	if l.tenant == nil {
+		return "", l
+	}
+	return l.tenant.name, l.tenant.group.home
+}
+
+// IsTenants reports whether the lane is a tenant's.
+func (l *Lane) IsTenants() bool { return l.tenant != nil }
+
+// Offer describes the lane's next records for its Admission.
+func (l *Lane) Offer(next []bucket.Entry, now int64, boot time.Duration) admission.Offer {
+	_, home := l.Tenant()
+	o := admission.Offer{Records: next, Waiting: max(home.Backlog(), len(next)), Refusing: l.Refusing(boot), Now: now}
+	if l.tenant != nil {
+		o.WithheldAt = l.tenant.withheldAt
+	}
+	return o
+}
+
+func (l *Lane) rateAgain() time.Duration {
+	if l.Rate == nil {
+		return 0
+	}
+	return l.Rate.Again()
+}
+
+func (l *Lane) expectTurn(waiting int) {
+	if l.Rate != nil {
+		l.Rate.Expect(waiting)
+	}
+}
+
+func (l *Lane) stuckFor(boot time.Duration) time.Duration { return boot - cmp.Or(l.stuckSince, boot) }
 
 // Isolated reports whether the lane is for a single failing partition of its target.
 func (l *Lane) Isolated() bool { return l.Part.Of != 0 }
@@ -113,6 +162,9 @@ func (l *Lane) InFlight() int { return l.inFlight }
 // Waiting counts the due records that are not in flight.
 func (l *Lane) Waiting() int { return l.due - l.inFlight }
 
+// Backlog is Waiting, with the records that were sorted out of the lane for tenants that are not paused.
+func (l *Lane) Backlog() int { return l.Waiting() + l.tenants.unpaused() }
+
 // Sent marks the first n records from Store.Next as in flight. Pass 0 if none of the records was accepted for sending.
 func (l *Lane) Sent(n int, boot time.Duration) {
 	if n > 0 {
@@ -151,10 +203,27 @@ func (l *Lane) state() admission.State {
 	switch {
 	case l.paused:
 		return admission.Blocked
-	case l.Admission == nil:
+	case l.tenant != nil:
+		return admission.Paced
+	case l.sorting:
+		return admission.Unlimited
+	}
+	return l.admissionState()
+}
+
+func (l *Lane) admissionState() admission.State {
+	if l.Admission == nil {
 		return admission.Unlimited
 	}
 	return l.Admission.State()
+}
+
+// prefetch returns how many payloads a paced lane needs in memory.
+func (l *Lane) prefetch(boot time.Duration) int {
+	if l.tenant != nil {
+		return l.tenant.prefetch()
+	}
+	return l.Admission.Prefetch(boot)
 }
 
 func (l *Lane) limited() bool { return l.paused || l.Limit.Withholding() }
@@ -250,17 +319,21 @@ func (t *laneTable) get(name laneName) *Lane {
 		t.byID = append(t.byID, l)
 	}
 	t.byName[name] = l
-	if l.Isolated() {
+	if l.Isolated() && l.tenant == nil {
 		t.isolated = append(t.isolated, l)
 	}
 	t.created(l)
 	return l
 }
 
+// removeIfEmpty leaves the lanes of tenants, and their home lane, to the type tenants.
 func (t *laneTable) removeIfEmpty(l *Lane) {
-	if l.pending > 0 {
-		return
+	if l.pending == 0 && l.tenant == nil && l.tenants == nil {
+		t.remove(l)
 	}
+}
+
+func (t *laneTable) remove(l *Lane) {
 	if t.last == l {
 		t.last = nil
 	}

@@ -10,10 +10,12 @@ import (
 // A record that must wait moves to another lane, so that it does not block those behind it. It moves only from the head of its lane,
 // and only in this order, so that no record of its key finds a shorter way:
 //
-//	main lane -> set aside (SetNamedAside) -> failing partition (Isolate)
+//	main lane -> set aside (SetNamedAside) -> tenant (SortByTenant) -> failing partition (Isolate) -> its tenant
 
-// divert moves each of next, the first ready records of l, to the lane that laneOf returns. It returns how many stay in l.
+// divert moves each of next, the first ready records of l, to the lane that laneOf returns, or nil if that has taken the record. It
+// returns how many stay in l.
 func (b *backlog) divert(l *Lane, next []bucket.Entry, laneOf func(bucket.Entry) *Lane) (stay int) {
+	b.hasReturned(l) // Update it for wasReturned.
 	var moved []bucket.Entry
 	for _, e := range next {
 		to := laneOf(e)
@@ -24,6 +26,12 @@ func (b *backlog) divert(l *Lane, next []bucket.Entry, laneOf func(bucket.Entry)
 		}
 		l.removePending(e.Due)
 		l.due--
+		if to == nil {
+			continue
+		}
+		if l.wasReturned(e) {
+			to.noteReturned(e.Key())
+		}
 		to.addPending(len(e.Message))
 		to.due++
 		e.Lane = to.id
@@ -55,19 +63,15 @@ func (b *backlog) divert(l *Lane, next []bucket.Entry, laneOf func(bucket.Entry)
 // SetNamedAside moves the named records among next, a lane's first ready ones, to a lane of their own, so that the target's other
 // records can pass them. It moves those that are due by a time, in epoch ms, and returns the rest.
 func (s *Store) SetNamedAside(l *Lane, next []bucket.Entry, dueBy int64) []bucket.Entry {
-	if l.aside || l.DLQ || l.Isolated() {
+	if l.aside || l.DLQ || l.Isolated() || l.tenant != nil {
 		return next
 	}
-	hasReturned := s.due.hasReturned(l)
 	return l.ready.peek(s.due.divert(l, next, func(e bucket.Entry) *Lane {
 		if !e.Message.Named() || e.Due > dueBy {
 			return l
 		}
 		to := s.due.lanes.get(l.withAside(true))
 		to.overdue = laneOverdue{}
-		if hasReturned && !l.order.less(l.returnedUpTo, e.Key()) {
-			to.noteReturned(e.Key())
-		}
 		return to
 	}))
 }
@@ -124,10 +128,13 @@ func (s *Store) Isolate(l *Lane, next []bucket.Entry, failing func(target string
 	if l.DLQ || l.Isolated() {
 		return next
 	}
-	main := l.withAside(false)
+	main := l.homeName()
 	parts := failing(l.Target)
 	for _, other := range s.due.lanes.isolated { // A recovered partition keeps its own lane until that is empty.
-		if other.withPart(delay.Part{}) == main && other.Waiting() > 0 && !slices.Contains(parts, other.Part) {
+		if other.withPart(delay.Part{}) != main || slices.Contains(parts, other.Part) {
+			continue
+		}
+		if other.Waiting() > 0 || other.tenants.hasWaiting() {
 			parts = append(slices.Clip(parts), other.Part)
 		}
 	}
@@ -161,6 +168,11 @@ func (b *backlog) hasReturned(l *Lane) bool {
 	l.hasReturned = len(l.ready.front) > 0 && before(l.ready.front[0]) || l.evicted.keys.hasBefore(end) ||
 		slices.ContainsFunc(l.evicted.refetched, before) || b.refetching.hasBefore(l, end)
 	return l.hasReturned
+}
+
+// wasReturned reports whether one of the lane's records may have come back unsent.
+func (l *Lane) wasReturned(e bucket.Entry) bool {
+	return l.hasReturned && !l.order.less(l.returnedUpTo, e.Key())
 }
 
 func (l *Lane) noteReturned(k bucket.Key) {

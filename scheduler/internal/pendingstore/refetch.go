@@ -609,7 +609,7 @@ func (b *backlog) hasLittleDue(l *Lane) bool {
 
 // priorityCount returns for how many more payloads a lane has priority.
 func (b *backlog) priorityCount(l *Lane) int {
-	if l.waitsForTarget() || !b.hasLittleDue(l) {
+	if l.tenant != nil || l.waitsForTarget() || !b.hasLittleDue(l) {
 		return 0
 	}
 	most := max(b.mem.loans.limit/priorityDivisor/l.recordCost(), 1)

@@ -1,7 +1,6 @@
 package pendingstore
 
 import (
-	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -55,7 +54,7 @@ func (s *Store) Stats() Stats {
 	}
 	st.OldestRefetching = math.MaxInt64
 	for at, tied := range s.due.refetching.ties {
-		if s.Lane(at.lane).limited() {
+		if l := s.Lane(at.lane); l.limited() || l.tenant != nil {
 			continue
 		}
 		if !slices.ContainsFunc(tied, s.isPending) { // A refetch may wait long for memory before it discards them.
@@ -71,7 +70,13 @@ func (s *Store) Stats() Stats {
 		}
 	}
 	s.pauses.describe(&st, s.now)
+	for _, g := range s.due.tenants {
+		g.describe(&st)
+	}
 	for _, l := range s.due.active {
+		if l.tenant != nil || l.Waiting() == 0 {
+			continue
+		}
 		if l.limited() {
 			st.Limited = addWaiting(st.Limited, l, l.Waiting())
 			continue
@@ -124,8 +129,15 @@ func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
 	} else if at := s.pauses.nextPop; ok && at > s.due.boot {
 		limit = min(limit, at-s.due.boot)
 	}
+	for _, g := range s.due.tenants {
+		limit = g.idle(limit)
+	}
+	awaitsPauses := s.cfg.Tenants != nil && !s.cfg.Tenants.Limits.KnowsPauses()
 	for _, l := range s.due.active {
-		if l.state() == admission.Paced {
+		if l.tenant != nil {
+			continue
+		}
+		if l.state() == admission.Paced || awaitsPauses {
 			limit = min(limit, admission.Tick)
 		}
 		if at := l.Limit.Again(); at > s.due.boot {
@@ -157,8 +169,13 @@ func (s *Store) Outlook() (waits []figures.Wait, next int64, overdue bool) {
 	pausedDue, anyPaused := s.index.PausedDue()
 	pausedOverdue := anyPaused && pausedDue <= s.now
 	for _, l := range s.due.lanes.byID {
-		if l != nil && (l.due > 0 || l.paused && pausedOverdue) {
+		if l != nil && l.tenant == nil && (l.due > 0 || l.paused && pausedOverdue) {
 			waits = append(waits, figures.Wait{Subject: l.Target, Reason: l.waitReason()})
+		}
+	}
+	for _, g := range s.due.tenants {
+		if g.waiting+g.inFlight > 0 {
+			waits = append(waits, figures.Wait{Subject: g.home.Target, Reason: g.waitReason()})
 		}
 	}
 	if len(s.awaitingDLQ.keys) > 0 {
@@ -189,7 +206,7 @@ func (l *Lane) waitReason() figures.WaitReason {
 		return figures.WaitBusy
 	case l.Limit.Withholding():
 		return figures.WaitRateLimit
-	case l.state() != admission.Unlimited:
+	case l.admissionState() != admission.Unlimited:
 		return figures.WaitBreaker
 	}
 	return figures.WaitBusy
@@ -384,6 +401,9 @@ func (s forecaster) backlogs(c cancellations, overdueBy []int, overdue int) []fi
 		indexed[listed(k.lane)]--
 		waiting[listed(k.lane)]++
 	}
+	for _, g := range s.due.tenants {
+		waiting[listed(g.home.id)] += g.closed
+	}
 	inFlight := 0
 	for i, l := range lanes {
 		if l != nil {
@@ -536,6 +556,11 @@ func (s forecaster) waiting(yield func(lane uint32, offset int64) bool) {
 			}
 		}
 	}
+	for home, k := range s.due.closedKeys {
+		if !yield(home.id, k.Offset) {
+			return
+		}
+	}
 	for _, tied := range s.due.refetching.ties {
 		if !all(tied) {
 			return
@@ -588,10 +613,7 @@ func (h *hourCounts) save() {
 		h.byHour[h.hour] += h.unsaved
 	default:
 		delete(h.byHour, h.hour)
-		if len(h.byHour) < h.peak/4 { // A map never shrinks by itself.
-			h.peak = len(h.byHour)
-			h.byHour = maps.Collect(maps.All(h.byHour))
-		}
+		h.byHour = shrunk(h.byHour, &h.peak)
 	}
 	h.unsaved = 0
 }
