@@ -150,8 +150,8 @@ func (m *tenantModel) requireKeysInOrder() {
 			overtaker, ok = lastBinding[q]
 		}
 		if key := (bucket.Key{Due: s.due, Offset: s.offset}); ok && key.Less(bucket.Key{Due: overtaker.due, Offset: overtaker.offset}) {
-			m.t.Fatalf("offset %d of %q, due at %d, was sent at %d after offset %d, due at %d, at %d",
-				s.offset, tenantOf(s), s.due, s.at.UnixMilli(), overtaker.offset, overtaker.due, overtaker.at.UnixMilli())
+			m.t.Fatalf("offset %d of %q was sent at %d, after offset %d at %d: %v, %v",
+				s.offset, tenantOf(s), s.at.UnixMilli(), overtaker.offset, overtaker.at.UnixMilli(), m.records[first], m.records[overtaker.offset])
 		}
 		if before, ok := last[q]; !ok || (bucket.Key{Due: before.due, Offset: before.offset}).Less(bucket.Key{Due: s.due, Offset: s.offset}) {
 			last[q] = s

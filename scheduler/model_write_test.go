@@ -533,6 +533,9 @@ func TestExactlyOnceAndCarrySurviveRandomFaults(t *testing.T) {
 				withHarness(t, func(_ *testing.T, w *harness) {
 					w.drawSettings(seed)
 					w.drawSearch(seed)
+					if seed%4 == 1 {
+						w.source.TenantHeader = "trace"
+					}
 					m := newWriteModel(w, seed, c.exactlyOnce, c.carry)
 					m.run()
 					runs, changed = runs+1, changed+m.changed

@@ -206,3 +206,22 @@ func TestOvertakingEndsWithTheSearch(t *testing.T) {
 		require.Equal(t, []int64{named, unnamed}, w.offsets()[100:])
 	})
 }
+
+func TestRecordSetAsideDoesNotOvertakeOneWithItsDueTimeInLogOrder(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.searching()
+		w.out.capacity = 1
+		w.out.ack = time.Second
+		w.topic.addNamed("first", "a", time.Second)
+		for range 5 {
+			w.topic.add("a", 2*time.Second)
+		}
+		last := w.topic.addNamed("last", "a", 2*time.Second)
+		w.after(time.Minute)
+		w.start()
+		w.after(2 * time.Second)
+		w.search()
+		w.after(time.Minute)
+		require.Equal(t, last, w.offsets()[6])
+	})
+}

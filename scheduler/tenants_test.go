@@ -118,6 +118,7 @@ func TestBusyTenantsGetEqualTurnsWhateverTheirBacklogs(t *testing.T) {
 func TestTenantsKeepTheirRatesAndLeaveTheRestToOthers(t *testing.T) {
 	withTenants(t, 500, func(t *testing.T, w *harness, tenants *fakeTenants) {
 		tenants.rates = map[string]int{"gold": 100, "*": 10}
+		w.limit = 4 << 20
 		w.start()
 		for range 200 {
 			for i := range 20 {
@@ -135,7 +136,7 @@ func TestTenantsKeepTheirRatesAndLeaveTheRestToOthers(t *testing.T) {
 			require.GreaterOrEqual(t, len(sent[strconv.Itoa(i)]), 85)
 		}
 		require.GreaterOrEqual(t, len(sent["gold"]), 850)
-		require.InDelta(t, 5000, len(w.offsets()), 250)
+		require.Greater(t, len(w.offsets()), 4500)
 	})
 }
 

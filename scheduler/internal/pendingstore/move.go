@@ -66,8 +66,10 @@ func (s *Store) SetNamedAside(l *Lane, next []bucket.Entry, dueBy int64) []bucke
 	if l.aside || l.DLQ || l.Isolated() || l.tenant != nil {
 		return next
 	}
+	staying := map[int64]bool{} // by due time; only a strict lane could keep a later record of the tie behind these
 	return l.ready.peek(s.due.divert(l, next, func(e bucket.Entry) *Lane {
-		if !e.Message.Named() || e.Due > dueBy {
+		if !e.Message.Named() || e.Due > dueBy || staying[e.Due] {
+			staying[e.Due] = !l.strict.on
 			return l
 		}
 		to := s.due.lanes.get(l.withAside(true))
@@ -77,7 +79,7 @@ func (s *Store) SetNamedAside(l *Lane, next []bucket.Entry, dueBy int64) []bucke
 }
 
 // CutAside returns the start of next, a lane's first ready records, that may go on. Named records do not overtake those that were set
-// aside, and those do not overtake any in a strict lane.
+// aside, and those do not overtake any in a strict lane, or any that came back unsent.
 func (s *Store) CutAside(l *Lane, next []bucket.Entry) []bucket.Entry {
 	if !l.aside && !s.HasNames() {
 		return next
@@ -87,13 +89,15 @@ func (s *Store) CutAside(l *Lane, next []bucket.Entry) []bucket.Entry {
 		return next
 	}
 	n := 0
+	strict := l.strict.on && other.strict.on
 	switch {
-	case l.strict.on && other.strict.on:
+	case strict:
 		n = countBefore(next, s.due.firstWaiting(other))
-	case l.aside:
+	case l.aside && !s.due.hasReturned(other):
 		return next
 	}
-	for !l.aside && n < len(next) && !next[n].Message.Named() {
+	mayPass := func(e bucket.Entry) bool { return !e.Message.Named() || !strict && l.wasReturned(e) }
+	for !l.aside && n < len(next) && mayPass(next[n]) {
 		n++
 	}
 	if n == 0 {
