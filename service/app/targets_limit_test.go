@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/service/cluster/preflight"
 )
 
 // The broker takes longer than the limit's window for the first write, and the next writes queue behind it.
@@ -65,4 +67,49 @@ func TestRateLimitIsKeptWhenBrokerIsSlow(t *testing.T) {
 	for i, last := range times[rate:] {
 		require.GreaterOrEqual(t, last.Sub(times[i]), time.Second, "the time in which %d records were appended", rate+1)
 	}
+}
+
+// The limit names only the business topic. The source of its namesake is a pattern, so only the cluster's topics tell them apart.
+func TestLimitCoversRetriesAndCreatesStateTopic(t *testing.T) {
+	t.Parallel()
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		const rate = 10
+		base, c := planned(t, b, time.Hour)
+		retries := base + "-billing-v2-redelivery"
+		others := base + "-eu-billing-redelivery"
+		for _, topic := range []string{retries, others, base + "-eu-delay"} {
+			b.CreateTopic(topic, 1, nil)
+		}
+		c.Sources[0].Topics = []string{base + "*-delay"}
+		c.Targets.Allow = []string{base + "*"}
+		c.Targets.Limits = []config.TargetLimit{{Topics: []string{base}, Rate: rate}}
+		want := map[string]int{base: rate, retries: rate, others: 100 * rate} // The last would not drain in time under the limit.
+		var records []*kgo.Record
+		for target, n := range want {
+			for range n {
+				records = append(records, &kgo.Record{Topic: base + "-delay", Headers: []kgo.RecordHeader{
+					{Key: "target-topic", Value: []byte(target)}, {Key: "delay-ms", Value: []byte("0")},
+				}})
+			}
+		}
+		testkafka.Produce(t, b, records...)
+		r := run(t, c)
+		defer r.shutDown()
+		testkafka.ReadAll(t, b, others, want[others], waitLimit)
+		var times []time.Time
+		for _, record := range slices.Concat(testkafka.ReadAll(t, b, base, rate, waitLimit), testkafka.ReadAll(t, b, retries, rate, waitLimit)) {
+			times = append(times, record.Timestamp)
+		}
+		slices.SortFunc(times, time.Time.Compare)
+		for i, last := range times[rate:] {
+			require.GreaterOrEqual(t, last.Sub(times[i]), 995*time.Millisecond)
+		}
+		require.Equal(t, preflight.Pass, about(findingsOf(t, c), preflight.IDState, c.StateTopic()).Severity)
+
+		rules, err := targetsOf(t, c).Rules(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, rules.Unshared(retries))
+		require.Len(t, rules.Warnings(retries), 1, "a replay obeys the limit too")
+		require.Empty(t, rules.Warnings(others))
+	})
 }

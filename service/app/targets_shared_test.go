@@ -26,6 +26,8 @@ func TestAnotherServiceInTheGroupTakesNoPartOfRateLimit(t *testing.T) {
 		testkafka.SetTopicConfig(t, b, base, "message.timestamp.type", "LogAppendTime")
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{base}, Rate: rate}}
 		otherBase, other := planned(t, b, time.Hour)
+		c.Group.CreateTopics = false
+		other.Group.CreateTopics = false
 		for i := range 4 {
 			replica := *other
 			replica.Group.ID, replica.Group.InstanceID = c.Group.ID, fmt.Sprint("other-", i)

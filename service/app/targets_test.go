@@ -117,6 +117,7 @@ func TestUnusedRateLimitShareGoesToBusyMember(t *testing.T) {
 	b := testkafka.Fake(t)
 	base, c := planned(t, b, time.Hour)
 	c.Targets.Limits = []config.TargetLimit{{Topics: []string{base}, Rate: 10}}
+	c.Group.CreateTopics = false
 	require.Equal(t, preflight.Warn, about(findingsOf(t, c), preflight.IDState, c.StateTopic()).Severity)
 	other := *c
 	other.Group.InstanceID = "two"
@@ -137,6 +138,7 @@ func TestUnusedRateLimitShareGoesToBusyMember(t *testing.T) {
 		}, waitLimit, 20*time.Millisecond)
 	}
 	awaitShare("5", "1")
+	require.Contains(t, one.awaitDegradedBy("target_state"), "group.create_topics is false")
 	plan, err := admin.PlanTopics(t.Context(), c, admin.TopicsOptions{Topic: base})
 	require.NoError(t, err)
 	require.NoError(t, admin.CreateTopics(t.Context(), c, plan, false, func(string) {}))

@@ -40,6 +40,10 @@ func (s *Service) readPauseHistory(ctx context.Context) (h pauseHistory) {
 	h.resumes = decisions.Resumes
 	h.err = err
 	h.sources = s.sources
+	listed, _ := s.admin.Topics(ctx) // After a failure, the business topics of the configuration remain.
+	for _, t := range listed {
+		s.sources.AddTopics(slices.Values([]string{t.Name}))
+	}
 	h.tenantsUntil = tenantsPausedUntil(decisions)
 	unused := errors.Is(h.err, state.ErrHidden) && s.config.Targets.StateTopic == ""
 	if unused || errors.Is(h.err, connection.ErrUnknownTopic) {
@@ -67,13 +71,15 @@ func (h pauseHistory) count(n *HeldCount, target string, e entry, dropBefore int
 	record := pausedCount{records: 1, firstDue: e.due}
 	pause, paused := h.pauses.Of(target)
 	resume, resumed := h.resumes[target]
-	switch limit := h.targets.LimitFor(target); {
+	switch limit := h.sources.LimitFor(target); {
 	case paused && max(e.due, e.since) >= pause.Since.UnixMilli():
 		n.paused.add(pausedTarget{target, "that fell due during its pause, and so were never sent"}, record)
 	case resumed && resume.At.UnixMilli() >= dropBefore:
 		n.paused.add(pausedTarget{target, "that may have waited for its pause, which ended only later"}, record)
 	case h.tenantsUntil[h.sources.BusinessOf(target)] >= dropBefore:
 		n.paused.add(pausedTarget{target, "that may have waited for a pause of their tenant"}, record)
+	case h.targets.LimitsTenantsOf(target, h.sources.BusinessOf(target)):
+		n.paused.add(pausedTarget{target, "that may have waited for the rate of their tenant"}, record)
 	case limit >= 0:
 		n.limited.add(target, h.targets.Limits[limit], dropBefore, record)
 	}

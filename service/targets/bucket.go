@@ -37,6 +37,7 @@ type bucket struct {
 
 	grant
 	page      int           // the page of this process's reports that has the target's claim
+	aliases   []string      // see addAlias
 	inherited time.Duration // until when records sent by a stopped process may still count against the limit
 	ticket    int64         // this process's place in line for a share of the limit; see state.Claim.Ticket
 	announced bool          // this member's need for a share of the limit has been reported, or the reporter was woken to report it

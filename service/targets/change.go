@@ -70,7 +70,7 @@ func (s *Service) Pause(ctx context.Context, r Request) (Change, error) {
 		return Change{}, err
 	}
 	var c Change
-	exists, err := existingTopics(ctx, s.topic.Admin)
+	exists, err := s.existingTopics(ctx, s.topic.Admin)
 	if err == nil {
 		_, err = s.planAny(r, r.pause(), exists, state.Decisions{}) // Reject an invalid request before creating the state topic.
 	}
@@ -95,7 +95,7 @@ func (s *Service) Resume(ctx context.Context, r Request) (Change, error) {
 		return Change{}, err
 	}
 	var c Change
-	exists, err := existingTopics(ctx, s.topic.Admin)
+	exists, err := s.existingTopics(ctx, s.topic.Admin)
 	if err == nil {
 		err = s.prepareResume(ctx, r.Target, exists)
 	}
@@ -139,14 +139,18 @@ func (s *Service) prepareTopic(ctx context.Context) error {
 	case !errors.Is(err, connection.ErrUnknownTopic):
 		return err
 	}
-	cluster, err := admin.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	if err := topicadmin.Ensure(ctx, admin, preflight.PlanStateTopic(name, len(cluster.Brokers), nil), s.log); err != nil {
+	if err := ensureTopic(ctx, s.topic, s.log); err != nil {
 		return fmt.Errorf("%w (scheduler topics create --pause creates it with other credentials)", err)
 	}
 	return nil
+}
+
+func ensureTopic(ctx context.Context, t state.Topic, log *zap.Logger) error {
+	cluster, err := t.Admin.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	return topicadmin.Ensure(ctx, t.Admin, preflight.PlanStateTopic(t.Name, len(cluster.Brokers), nil), log)
 }
 
 // Preview is a dry run of Pause or Resume. It fills only Change.Target, Changed, Redelivery and Warnings.
@@ -154,7 +158,7 @@ func (s *Service) Preview(ctx context.Context, r Request, paused bool) (Change, 
 	if err := r.validate(); err != nil {
 		return Change{}, err
 	}
-	exists, err := existingTopics(ctx, s.topic.Admin)
+	exists, err := s.existingTopics(ctx, s.topic.Admin)
 	if err != nil {
 		return Change{}, err
 	}

@@ -147,6 +147,9 @@ func (l *Limiter) claims(now time.Duration) (pages []*state.Limits, busy bool) {
 		busy = busy || soon || b.taken > 0
 		if c != (state.Claim{}) {
 			pages[b.page].SetClaim(target, c)
+			for _, alias := range b.aliases {
+				pages[b.page].SetClaim(alias, c)
+			}
 		}
 		if soon && b.tenant != nil {
 			l.batchUntil = now + batchTime
@@ -237,7 +240,7 @@ func (l *Limiter) claim(target string, b *bucket, now time.Duration) (c state.Cl
 	c.Ticket = b.ticket
 	needs := []need{{c.Need, c.Ticket, l.process}}
 	for _, p := range l.peers {
-		if other := p.Claim(target); other.Need > 0 && now-p.read < 2*grantTime {
+		if other := l.claimOf(p, target); other.Need > 0 && now-p.read < 2*grantTime {
 			needs = append(needs, need{min(other.Need, lim.n), other.Ticket, p.Process})
 		}
 	}
@@ -278,7 +281,7 @@ func (l *Limiter) held(target string, lim *limit, now time.Duration) (claimed, o
 	until = longAgo
 	shortTenant := strings.Contains(target, "/") && !lim.needsReports()
 	for _, p := range l.peers {
-		c := p.Claim(target)
+		c := l.claimOf(p, target)
 		if p.Alone && shortTenant {
 			c.Count = lim.n
 		}

@@ -103,7 +103,7 @@ func (d *Directory) topics(ctx context.Context, wanted []string) map[string]bool
 		// Ignore the caller's cancellation, because other callers share the result.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), topicsTimeout)
 		defer cancel()
-		d.exists, _ = existingTopics(ctx, d.topic.Admin) // After an error exists is nil, and List adds a warning.
+		d.exists, _ = d.existingTopics(ctx, d.topic.Admin) // After an error exists is nil, and List adds a warning.
 		d.listed = time.Now()
 	}
 	return d.exists

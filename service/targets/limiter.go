@@ -52,8 +52,8 @@ type Limiter struct {
 	pages    pageSizes
 	seats    seats
 
-	targetBuckets int           // how many of buckets are not tenants'
-	tenantSlots   int           // the slots of the other buckets on the pages
+	targetSlots   int           // the slots of targets' buckets on the pages
+	tenantSlots   int           // those of tenants' buckets
 	tenantRefused time.Duration // when a tenant last found no room for its bucket
 	batchUntil    time.Duration // no tenant wakes the reporter before this time
 	alone         bool          // the last report had state.Limits.Alone
@@ -145,6 +145,7 @@ func (l *Limiter) Take(target string, n int, now time.Duration) (int, scheduler.
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := l.bucket(name, lim, now)
+	l.addAlias(b, name, target)
 	may, limit, _ := l.take(b, &b.direct, n, n, now)
 	return may, limit
 }
@@ -194,12 +195,12 @@ func (l *Limiter) bucket(target string, lim *limit, now time.Duration) *bucket {
 		return b
 	}
 	shared := l.overflow[lim.index]
-	if l.targetBuckets >= maxBuckets || shared.taken > 0 {
+	if l.targetSlots >= maxBuckets || shared.taken > 0 {
 		return shared
 	}
 	b = newBucket(lim, now)
 	b.page = l.pages.add(1)
-	l.targetBuckets++
+	l.targetSlots++
 	b.sends = shared.sends // Copy the shared bucket's recent sends: some may have gone to this target.
 	l.buckets[target] = b
 	b.sends.entries = slices.Clone(b.sends.entries)
@@ -243,8 +244,8 @@ func (l *Limiter) dropIdle(now time.Duration) (active bool) {
 		}
 		delete(l.buckets, target)
 		if b.tenant == nil {
-			l.pages[b.page]--
-			l.targetBuckets--
+			l.pages[b.page] -= 1 + len(b.aliases)
+			l.targetSlots -= 1 + len(b.aliases)
 		} else {
 			l.pages[b.page] -= b.tenant.slots
 			l.tenantSlots -= b.tenant.slots

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,8 +22,8 @@ import (
 	"delay-scheduler/service/cluster/state"
 )
 
-// ReasonState is the code with which a member reports itself degraded when it cannot read the state topic, or
-// withholds records because it cannot write to it.
+// ReasonState is the code with which a member reports itself degraded when it cannot read the state topic, lacks it for
+// its rate limits, or withholds records because it cannot write to it.
 const ReasonState = "target_state"
 
 const (
@@ -66,6 +67,8 @@ type Member struct {
 	log    *zap.Logger
 	joined chan struct{} // signalled by Joining
 	retry  chan struct{} // signalled when the state topic is known to exist, so that Run retries reading it at once
+
+	absence atomic.Pointer[string] // why the rate limits lack the state topic, or ""; nil until that is known
 
 	// The next two fields need no lock: only the goroutine that reads the state topic uses them.
 	exists  bool      // the state topic was seen, and is not known to be deleted
@@ -279,7 +282,11 @@ func (m *Member) Ready() (bool, string) {
 
 // Troubles lists why the process is degraded.
 func (m *Member) Troubles() []kafkaio.Trouble {
-	troubles := append(m.stateTroubles(), m.previousTroubles()...)
+	troubles := m.stateTroubles()
+	if troubles == nil {
+		troubles = m.absenceTroubles()
+	}
+	troubles = append(troubles, m.previousTroubles()...)
 	if patterns := m.Limiter.overflowing(); patterns != nil {
 		troubles = append(troubles, kafkaio.Trouble{Reason: reasonCount, Subject: "targets.limits", Detail: fmt.Sprintf(
 			"more than %d rate-limited targets are active in this process, so further ones under %s do not get their rates: "+

@@ -47,6 +47,7 @@ func (p *pace) Take(n, waiting int, now time.Duration) (int, scheduler.Limit, ti
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p.use(l.bucket(p.name, p.limit, now))
+	l.addAlias(p.bucket, p.name, p.target)
 	return l.take(p.bucket, p, n, waiting, now)
 }
 

@@ -70,6 +70,14 @@ func (q *queue) serve(p *pace, n, waiting int) {
 	}
 }
 
+// putFirst gives the next turn back to the sender p, which has just had it.
+func (q *queue) putFirst(p *pace, now time.Duration) {
+	q.allow(p, 0, now)
+	p.served = q.least - 1
+	p.waiting = 1
+	q.changed = true
+}
+
 func (q *queue) scan(now time.Duration) {
 	least := math.Inf(1)
 	q.weight = 0

@@ -37,6 +37,9 @@ type Rules struct {
 func (s *Service) Rules(ctx context.Context) (Rules, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
+	if err := s.learnBusinesses(ctx, s.topic.Admin); err != nil {
+		return Rules{}, err
+	}
 	stored, err := s.topic.Decisions(ctx)
 	r := Rules{catalog: s.catalog, stored: stored, denied: isDenied(err), shared: err == nil}
 	if err != nil && !r.denied && !errors.Is(err, connection.ErrUnknownTopic) {
@@ -78,7 +81,7 @@ func (r Rules) Paused(target string) string {
 // Unshared returns why a replay cannot get a share of the target's rate limit. It returns "" if it can, or if
 // there is no limit.
 func (r Rules) Unshared(target string) string {
-	if r.shared || !r.governs(target) || r.config.Targets.LimitFor(target) < 0 {
+	if r.shared || !r.governs(target) || r.sources.LimitFor(target) < 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s has a rate limit that the replay cannot share with the schedulers: it needs READ and WRITE on the topic %s "+
@@ -93,7 +96,7 @@ func (r Rules) Warnings(target string) (warnings []string) {
 	if business := r.sources.BusinessOf(target); r.stored.Tenants.Count(business) > 0 {
 		warnings = append(warnings, r.tenantWarning(business))
 	}
-	i := r.config.Targets.LimitFor(target)
+	i := r.sources.LimitFor(target)
 	if i < 0 {
 		return warnings
 	}
@@ -160,6 +163,15 @@ func (t *Throttle) refresh(ctx context.Context) error {
 	m := t.guest.member
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
+	for t.checked.IsZero() {
+		err := t.learnBusinesses(ctx, m.topic.Admin)
+		if err == nil {
+			break
+		}
+		if !wait.Sleep(ctx, recheckAfter) {
+			return fmt.Errorf("list the topics: %w", err)
+		}
+	}
 	for {
 		reading, err := m.readState()
 		if reading {

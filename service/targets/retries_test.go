@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -31,4 +32,40 @@ func TestRedeliveryTopicCanHaveItsOwnLimit(t *testing.T) {
 	s.measure(10 * time.Second)
 	require.InDelta(t, 950, p.lanes[0].sent, 50)
 	require.InDelta(t, 190, p.lanes[1].sent, 10)
+}
+
+// Release 1.1.0 limits a redelivery topic by itself under any pattern that matches it.
+func TestRedeliveryTopicKeepsItsLimitInMixedGroup(t *testing.T) {
+	s := newSimulation(t, 1, "100/s", true)
+	old := s.start("old")
+	old.reporter.Limiter.business = func(target string) string { return target }
+	old.addLane("slow-billing-redelivery", flood)
+	upgraded := s.start("new", flood)
+	s.run(warmUp)
+	upgraded.addLane("slow-billing-redelivery", flood)
+	s.measure(10 * time.Second)
+	require.Greater(t, old.lanes[0].sent, 400)
+	require.Greater(t, upgraded.lanes[1].sent, 200)
+}
+
+func TestPartitionsShareRateByWeight(t *testing.T) {
+	for _, weights := range [][]float64{{1, 3}, {0.01, 0.02, 0.07}, {10000, 5000, 1, 0.01}, {10000, 10000}} {
+		s := newSimulation(t, 1, "500/s", true)
+		p := s.start("a", slices.Repeat([]float64{flood}, len(weights))...)
+		var sum float64
+		for i, l := range p.lanes {
+			l.pace.Weigh(1e-6) // What a lane has sent under an earlier weight must not hold it back.
+			sum += weights[i]
+		}
+		s.run(warmUp)
+		for i, l := range p.lanes {
+			l.pace.Weigh(weights[i])
+		}
+		total := float64(s.measure(10 * time.Second))
+		require.Greater(t, total, 4700.0, weights)
+		for i, l := range p.lanes {
+			require.InDelta(t, weights[i]/sum, float64(l.sent)/total, 0.02, weights)
+			require.Positive(t, l.sent, weights)
+		}
+	}
 }

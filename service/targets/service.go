@@ -102,7 +102,7 @@ func (s *Service) List(ctx context.Context, also ...string) (List, error) {
 
 func (s *Service) list(ctx context.Context, also []string) (List, *state.TenantPauses, error) {
 	list := List{StateTopic: s.topic.Name, Targets: []Target{}}
-	exists, err := existingTopics(ctx, s.topic.Admin)
+	exists, err := s.existingTopics(ctx, s.topic.Admin)
 	if err != nil {
 		return list, nil, err
 	}
@@ -161,7 +161,7 @@ func (c catalog) targets(exists map[string]bool, pauses state.Pauses, also []str
 				names = append(names, business)
 			}
 		}
-		if (c.config.Targets.LimitFor(name) >= 0 || pauses.Covering(name) != "") && c.Permitted(name) {
+		if (c.sources.LimitFor(name) >= 0 || pauses.Covering(name) != "") && c.Permitted(name) {
 			names = append(names, name)
 		}
 	}
@@ -179,7 +179,7 @@ func (c catalog) target(name string, exists bool, pauses state.Pauses) Target {
 		t.Paused = true
 		t.Pause = &p
 	}
-	if i := c.config.Targets.LimitFor(name); i >= 0 {
+	if i := c.sources.LimitFor(name); i >= 0 {
 		limit := c.config.Targets.Limits[i]
 		t.Rate = int(math.Ceil(limit.PerSecond()))
 		t.Limit = limit.String()
@@ -192,8 +192,16 @@ func (c catalog) Permitted(target string) bool {
 	return slices.ContainsFunc(c.sources.Rules(), func(r *delay.Rules) bool { return r.Refuses(target) == "" })
 }
 
-// existingTopics lists all visible topics.
-func existingTopics(ctx context.Context, admin *kafkaadmin.Admin) (map[string]bool, error) {
+// learnBusinesses lists the topics if a replay needs to know the business topics of redelivery topics.
+func (c catalog) learnBusinesses(ctx context.Context, admin *kafkaadmin.Admin) (err error) {
+	if len(c.config.Targets.Limits) > 0 || c.config.Targets.TenantHeader != "" {
+		_, err = c.existingTopics(ctx, admin)
+	}
+	return err
+}
+
+// existingTopics lists all visible topics, and tells the sources of them.
+func (c catalog) existingTopics(ctx context.Context, admin *kafkaadmin.Admin) (map[string]bool, error) {
 	topics, err := admin.Topics(ctx)
 	if err != nil {
 		return nil, err
@@ -202,5 +210,6 @@ func existingTopics(ctx context.Context, admin *kafkaadmin.Admin) (map[string]bo
 	for _, t := range topics {
 		exists[t.Name] = true
 	}
+	c.sources.AddTopics(maps.Keys(exists))
 	return exists, nil
 }

@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/internal/tenant"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/state"
@@ -63,6 +64,7 @@ type batch struct {
 	at     time.Duration
 	n      int
 	target string
+	tenant *turn // nil for a lane's records
 }
 
 type process struct {
@@ -70,6 +72,7 @@ type process struct {
 	name, id string // name is empty for a guest
 	reporter reporter
 	lanes    []*lane
+	rounds   []*round
 
 	seats, owners        []string      // the group as this process knows it
 	noticesAt, knowsAt   time.Duration // when it notices the last change of the group, and learns the new members
@@ -221,7 +224,7 @@ func (p *process) appendWrites() {
 	}
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(b batch) bool {
 		if s.now >= b.at {
-			s.sent, p.answered = append(s.sent, batch{s.now, b.n, b.target}), append(p.answered, b)
+			s.sent, p.answered = append(s.sent, batch{s.now, b.n, b.target, b.tenant}), append(p.answered, b)
 		}
 		return s.now >= b.at
 	})
@@ -237,11 +240,19 @@ func (p *process) turn() {
 			l.ask(p)
 		}
 	}
+	for _, r := range p.rounds {
+		if !standby {
+			r.serve(p)
+		}
+	}
 	if s.now >= p.blockedUntil && s.produce == 0 {
 		p.appendWrites()
 	}
 	for _, b := range p.answered {
 		p.reporter.Limiter.Meter(b.target).End(b.n, true)
+		if b.tenant != nil {
+			b.tenant.pace.Done(b.n, true, s.now)
+		}
 	}
 	p.answered = p.answered[:0]
 	readAt := p.readAt
@@ -281,7 +292,7 @@ func (l *lane) ask(p *process) {
 		p.reporter.Limiter.Meter(l.target).Begin(may)
 		l.pace.Sent(may, s.now)
 		l.waiting, l.sent = l.waiting-float64(may), l.sent+may
-		p.inFlight = append(p.inFlight, batch{s.now + s.upTo(s.produce+1), may, l.target})
+		p.inFlight = append(p.inFlight, batch{s.now + s.upTo(s.produce+1), may, l.target, nil})
 	}
 }
 
@@ -310,9 +321,13 @@ func (s *simulation) requireCeiling() {
 	byTarget := map[string][]batch{}
 	for _, h := range s.sent {
 		byTarget[h.target] = append(byTarget[h.target], h)
+		if h.tenant != nil {
+			name := tenant.Join("slow", h.tenant.id)
+			byTarget[name] = append(byTarget[name], h)
+		}
 	}
 	for target, sent := range byTarget {
-		limit, n, first := s.config.Targets.Limits[0], 0, 0
+		limit, n, first := s.config.Targets.Limits[max(s.config.Targets.LimitFor(target), 0)], 0, 0
 		for _, h := range sent {
 			for n += h.n; sent[first].at < h.at-limit.Period(); first++ {
 				n -= sent[first].n

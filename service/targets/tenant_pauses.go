@@ -125,6 +125,9 @@ func (s *Service) PausedTenants(ctx context.Context) (TenantFilter, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
+	if err := s.learnBusinesses(ctx, s.topic.Admin); err != nil {
+		return nil, err
+	}
 	stored, err := s.topic.Decisions(ctx)
 	if isDenied(err) || errors.Is(err, connection.ErrUnknownTopic) {
 		return nil, nil

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"cmp"
 	"time"
 
 	"delay-scheduler/scheduler"
@@ -132,6 +133,8 @@ type tenantPace struct {
 	pace
 	id     string
 	ticket int64 // the bucket's ticket before the last Take
+
+	keepUntil time.Duration // until when the sender keeps a turn that it could not use; 0 if it has none
 }
 
 // TenantPace implements scheduler.TenantLimiter.
@@ -181,11 +184,18 @@ func (p *tenantPace) Sent(n int, now time.Duration) {
 	defer p.limiter.mu.Unlock()
 	b := p.bucket
 	b.tenant.wanted = min(b.tenant.wanted+p.taken-n, p.limit.n)
-	if n == 0 {
-		b.ticket = p.ticket
-	}
 	b.giveBack(&p.pace, p.taken-n, now)
 	p.taken = 0
+	if n == 0 {
+		b.ticket = p.ticket
+		// Under a slow rate the next turn is far away. But a sender whose target fails must not cost the others much.
+		p.keepUntil = cmp.Or(p.keepUntil, now+min(p.limit.length/time.Duration(10*p.limit.n), laneTimeout))
+	}
+	if n == 0 && now < p.keepUntil {
+		b.queue.putFirst(&p.pace, now)
+	} else {
+		p.keepUntil = 0
+	}
 }
 
 // Done implements scheduler.TenantPace.

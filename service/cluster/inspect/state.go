@@ -27,6 +27,7 @@ func (g *gatherer) stateTopic(ctx context.Context) error {
 	settings, why := g.configs(ctx, states)
 	s := &preflight.StateTopic{
 		Topic: topicOf(name, states[name], settings[name], why[name]), Required: c.Targets.StateTopic != "", Limits: len(c.Targets.Limits) > 0,
+		Tenants: c.Targets.LimitsTenants(),
 	}
 	g.facts.State = s
 	ctx, cancel := searchContext(ctx)

@@ -62,6 +62,8 @@ type AccessRequest struct {
 	OtherGroups bool
 	// State is the topic in which members share pauses and rate limits, or empty if the group uses neither.
 	State string
+	// CreateState adds the Create ACL on the state topic.
+	CreateState bool
 	// Progress is the name of the progress topic, or empty to add no ACLs for it.
 	Progress string
 	// CreateProgress adds the Create ACL on the progress topic.
@@ -120,6 +122,9 @@ func Access(r AccessRequest) []AccessRule {
 		const why = "members read pauses, confirm them and share rate limits"
 		add(Resource{"topic", r.State, literal}, "Read", why)
 		add(Resource{"topic", r.State, literal}, "Write", why)
+		if r.CreateState {
+			add(Resource{"topic", r.State, literal}, "Create", why)
+		}
 	}
 	rules = slices.Concat(rules, r.progressRules(), r.statusRules(), r.Schedules.rules())
 	if r.Desk != "" {

@@ -17,6 +17,7 @@ type StateTopic struct {
 	Hidden   bool   // ACLs deny describing the topic, so it may or may not exist
 	Required bool   // targets.state_topic is set
 	Limits   bool   // targets.limits has entries
+	Tenants  bool   // some of those are for tenants
 	ReadErr  string // why its records cannot be read
 	Paused   []PausedTarget
 }
@@ -79,6 +80,15 @@ func StateSegmentTooLong(value string) bool {
 	return err == nil && ms > longestStateSegment.Milliseconds()
 }
 
+// unshared is the severity of rate limits that the members cannot share. A tenant's records are often on one member, which would
+// get only a part of the tenant's rate.
+func (s *StateTopic) unshared() Severity {
+	if s.Tenants {
+		return Fail
+	}
+	return Warn
+}
+
 // stateTopic checks the state topic. It adds no finding if neither pauses nor limits are in use.
 func (j *judge) stateTopic() {
 	s := j.State
@@ -87,9 +97,10 @@ func (j *judge) stateTopic() {
 	case s.Hidden && s.Required:
 		j.add(IDState, Fail, s.Name, "access to the state topic is denied: a process that starts sends nothing", grantState)
 	case s.Hidden && s.Limits:
-		j.add(IDState, Warn, s.Name, "access to the state topic is denied: pauses are ignored, and "+evenSplit, grantState)
+		j.add(IDState, s.unshared(), s.Name, "access to the state topic is denied: pauses are ignored, and "+evenSplit, grantState)
 	case s.Missing && s.Limits:
-		j.add(IDState, Warn, s.Name, "the state topic does not exist: "+evenSplit, "create it (scheduler topics create)")
+		j.add(IDState, s.unshared(), s.Name, "the state topic does not exist: "+evenSplit,
+			"create it (scheduler topics create), or start a member that may create, read and write it")
 	case s.Missing && s.Required:
 		j.add(IDState, Pass, s.Name, "the state topic does not exist yet: the first pause creates it", "")
 	case !s.Hidden && !s.Missing:
@@ -107,7 +118,7 @@ func (j *judge) existingState(s *StateTopic) {
 	case s.Configs != nil && policy != "compact":
 		j.add(IDState, Fail, s.Name, fmt.Sprintf("%s is %s: retention would end pauses", keyCleanup, orUnset(policy)), alter(s.Name, keyCleanup, "compact"))
 	case s.Rights.Known && !s.Rights.Has(opWrite):
-		j.add(IDState, Warn, s.Name, "WRITE is not allowed: members cannot confirm pauses, and "+evenSplit, grantState)
+		j.add(IDState, s.unshared(), s.Name, "WRITE is not allowed: members cannot confirm pauses, and "+evenSplit, grantState)
 	case s.Limits && StateSegmentTooLong(s.Configs[keySegment]):
 		found := fmt.Sprintf("%s is %s: the members' reports are not compacted for that long, and add 20 MB or more a day for each member", keySegment, s.Configs[keySegment])
 		j.add(IDState, Warn, s.Name, found, alter(s.Name, keySegment, millis(StateSegment)))

@@ -18,6 +18,8 @@ func TestCheckReportsUnreadableOrMisconfiguredStateTopic(t *testing.T) {
 		"missing with limits":       {func(s *StateTopic) { s.Missing, s.Limits = true, true }, Warn},
 		"hidden with limits":        {func(s *StateTopic) { s.Hidden, s.Limits = true, true }, Warn},
 		"hidden and required":       {func(s *StateTopic) { s.Hidden, s.Required = true, true }, Fail},
+		"missing with tenants":      {func(s *StateTopic) { *s = StateTopic{Topic: Topic{Missing: true}, Limits: true, Tenants: true} }, Fail},
+		"hidden with tenants":       {func(s *StateTopic) { *s = StateTopic{Hidden: true, Limits: true, Tenants: true} }, Fail},
 		"two partitions":            {func(s *StateTopic) { s.Partitions = make([]Partition, 2) }, Fail},
 		"unreadable":                {func(s *StateTopic) { s.ReadErr = "denied" }, Fail},
 		"not only compacted":        {func(s *StateTopic) { s.Configs[keyCleanup] = "compact,delete" }, Fail},

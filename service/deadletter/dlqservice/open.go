@@ -91,6 +91,10 @@ func openOperations(
 // operationsOptions builds the options for deadletter.Operations. local is true for the command line and false for the HTTP API. Only on
 // the command line may a replay run a program that the user names (a precheck), or a filter read any number of records.
 func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadletter.Options, error) {
+	sources, err := setup.NewSources(c)
+	if err != nil {
+		return deadletter.Options{}, err
+	}
 	schemas, err := setup.SchemaRegistry(c, log)
 	var maxCandidates int64
 	if !local {
@@ -102,12 +106,8 @@ func operationsOptions(c *config.Config, local bool, log *zap.Logger) (deadlette
 			Retention: c.DeadLetters.Retention, IsSchedules: c.IsScheduleTopic,
 		},
 		Places: deadletter.Places{
-			IsDeadLetter: c.IsDeadLetter,
-			IsSource: func(topic string) bool {
-				_, ok := c.SourceFor(topic)
-				return ok
-			},
-			IsRateLimited: func(topic string) bool { return c.Targets.LimitFor(topic) >= 0 },
+			IsDeadLetter: c.IsDeadLetter, IsSource: sources.IsSource,
+			IsRateLimited: func(topic string) bool { return sources.LimitFor(topic) >= 0 },
 		},
 		Mask: c.DeadLetters.Mask, Schemas: schemas, MaxCandidates: maxCandidates,
 	}, err
