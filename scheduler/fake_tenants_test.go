@@ -90,7 +90,7 @@ func (p *fakeTenantPace) Take(n, waiting int, now time.Duration) (int, Limit, ti
 	if waiting == p.taken {
 		delete(f.waiting, p)
 	}
-	return p.taken, Limit{Rate: float64(f.rate(p.tenant))}, now + 20*time.Millisecond
+	return p.taken, Limit{Rate: float64(f.rate(p.tenant))}, max(now+20*time.Millisecond, p.grantedAt)
 }
 
 func (p *fakeTenantPace) Sent(n int, _ time.Duration) {

@@ -151,6 +151,24 @@ func TestTenantsRateCountsRecordUntilItsAcknowledgement(t *testing.T) {
 	})
 }
 
+func TestTenantsWhoseRatesOtherMembersUseDelayNobody(t *testing.T) {
+	withTenants(t, 0, func(t *testing.T, w *harness, tenants *fakeTenants) {
+		tenants.rates = map[string]int{"*": 1}
+		tenants.claimTime = time.Hour
+		w.start()
+		for i := range 2000 {
+			w.topic.addFor(strconv.Itoa(i), 1, 10, 0)
+		}
+		w.after(10 * time.Second)
+		tenants.mu.Lock()
+		tenants.claimTime = 0
+		tenants.mu.Unlock()
+		newcomer := w.topic.addFor("new", 1, 10, 0)
+		w.after(time.Second)
+		require.Contains(t, w.offsets(), newcomer)
+	})
+}
+
 func TestPausedTenantKeepsItsDueTimesAndDelaysNobody(t *testing.T) {
 	withTenants(t, 0, func(t *testing.T, w *harness, tenants *fakeTenants) {
 		tenants.pause("acme", true)

@@ -32,7 +32,7 @@ const (
 	contendedFor = 2 * time.Second
 	// A slow target gets two plans in flight, and spareInFlight records. More would delay the next newcomer.
 	spareInFlight = 256
-	// While lanes are scarce, a tenant that has got nothing of its rate for deniedFor makes way.
+	// While lanes are scarce, a tenant that gets nothing of its rate for deniedFor makes way.
 	deniedFor = 2 * time.Second
 )
 
@@ -237,9 +237,9 @@ func (g *tenants) sendTurn(t *tenantQueue, n int, send func(*Lane, int) bool) (s
 	}
 	t.withheldAt = g.store.now
 	l.stuckSince = cmp.Or(l.stuckSince, boot)
-	if l.stuckFor(boot) >= deniedFor && g.credited >= g.maxLanes() {
+	if l.rateAgain()-l.stuckSince >= deniedFor && 2*g.credited >= g.maxLanes() {
 		l.stuckSince = 0
-		g.rest(t, boot+planAhead)
+		g.rest(t, max(l.rateAgain()-planAhead, boot+planAhead))
 	}
 	return sent, true
 }
