@@ -131,6 +131,9 @@ func TestDevSampleUsesSeparateDataDir(t *testing.T) {
 	require.Eventually(t, func() bool { return len(errorGroups(t, file)) == 6 }, testTimeout, 100*time.Millisecond)
 	testcli.RequireOK(t, scheduler(t, "health", "--strict", "-c", file))
 	require.Regexp(t, `newsletter +\w+ +200/s`, testcli.RequireOK(t, scheduler(t, "targets", "list", "-c", file)).Stdout)
+	require.Eventually(t, func() bool {
+		return strings.Contains(scheduler(t, "targets", "list", "-c", file).Stdout, "newsletter/megamart  limited to 30/h")
+	}, testTimeout, 100*time.Millisecond)
 	shown := testcli.RequireOK(t, scheduler(t, "dlq", "show", "payments-dlq/0/0", "-c", file)).Stdout
 	require.Contains(t, shown, "card_number")
 	require.NotContains(t, shown, "4242424242424242")

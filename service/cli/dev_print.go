@@ -105,7 +105,8 @@ A sample shop is writing orders, payments, emails and subscriptions. Log in and 
 
   Pending       Find an order by its key, and cancel it.
   Schedules     See when sales-report runs next in Berlin, and trigger it now.
-  Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit.
+  Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit,
+                and its noisy tenant megamart has its own. Pause megamart alone.
   Dead letters  Replay an error group. DESERIALIZE_FAILED fails again, and the others succeed.
 `
 

@@ -12,7 +12,10 @@ const (
 	closeAfter = 45 * time.Minute
 	// Newsletter batches are small, so that the target's rate limit does not make their records show as late in the console.
 	batchEvery = 6 * time.Second
-	batchSize  = 4
+	batchSize  = 12
+	// The noisy tenant's records are late. Its rate keeps them below 1 % of the traffic, above which the console warns.
+	campaignEvery = time.Hour
+	campaignSize  = 30
 )
 
 // streams lists every kind of event in the sample shop. Long delays are used only on topics with little traffic. On a busy topic
@@ -23,6 +26,7 @@ var streams = []stream{
 	{"cart reminder", 40 * time.Second, 20 * time.Hour, waves(0.05, day, 5*time.Hour), remindOfCart},
 	{"renewal", 3 * time.Minute, 30 * day, waves(0.05, day, 7*day), renewSubscription},
 	{"newsletter", batchEvery, 2 * batchEvery, always, sendNewsletters},
+	{"campaign", campaignEvery, campaignEvery, always, sendCampaign},
 
 	{"gateway unavailable", 10 * time.Second, liveWithin, always, failing(gatewayUnavailable, payment)},
 	{"gateway timeout", 20 * time.Second, day, bursts(40*time.Minute, 7*time.Hour, 0.02), failing(gatewayTimeout, payment)},
@@ -81,9 +85,24 @@ func renewSubscription(e *event) {
 func sendNewsletters(e *event) {
 	after := e.at.Truncate(batchEvery).Add(2 * batchEvery).Sub(e.at)
 	for range batchSize {
-		customer := e.customer()
-		e.schedule(emails, after, record(newsletter, customer, `{"template":"newsletter","to":"%s@example.com"}`, customer))
+		e.schedule(emails, after, newsletterOf(e, quietTenants[e.IntN(len(quietTenants))]))
 	}
+}
+
+// sendCampaign writes the noisy tenant's newsletters, all due at once. A campaign that was missed is written now.
+func sendCampaign(e *event) {
+	if !e.inPeriod(e.at.Truncate(campaignEvery)) {
+		return
+	}
+	e.at = e.now
+	for range campaignSize {
+		e.schedule(emails, 0, newsletterOf(e, noisyTenant))
+	}
+}
+
+func newsletterOf(e *event, tenant string) delay.Outgoing {
+	customer := e.customer()
+	return with(record(newsletter, customer, `{"template":"newsletter","to":"%s@example.com"}`, customer), tenantHeader, tenant)
 }
 
 // failing returns a function that publishes a sample record, with a header that makes the consumer simulate the given failure.

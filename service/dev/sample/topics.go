@@ -1,11 +1,13 @@
 package sample
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/tenant"
 )
 
 const day = 24 * time.Hour
@@ -27,6 +29,14 @@ const (
 	// segmentBytes is the sample topics' segment.bytes. It is small, because retention frees disk only in whole segments.
 	segmentBytes = 4 << 20
 )
+
+// Several sellers send newsletters. They are the tenants of that target.
+const (
+	tenantHeader = "seller"
+	noisyTenant  = "megamart"
+)
+
+var quietTenants = []string{"bookshop", "bakery", "florist"}
 
 // Topic is a topic that the shop needs.
 type Topic struct {
@@ -61,10 +71,14 @@ func topic(name string, partitions int, retention time.Duration) Topic {
 	}}
 }
 
-// Configure adds the sample shop's dead_letters.mask and rate limit to a configuration. It keeps a mask that is already set.
+// Configure adds the sample shop's dead_letters.mask, tenant header and rate limits to a configuration. It keeps a mask or a
+// header that is already set.
 func Configure(c *config.Config) {
 	if len(c.DeadLetters.Mask) == 0 {
 		c.DeadLetters.Mask = []string{maskedField}
 	}
-	c.Targets.Limits = append(c.Targets.Limits, config.TargetLimit{Topics: []string{newsletter}, Rate: newsletterRate})
+	c.Targets.TenantHeader = cmp.Or(c.Targets.TenantHeader, tenantHeader)
+	c.Targets.Limits = append(c.Targets.Limits,
+		config.TargetLimit{Topics: []string{newsletter}, Rate: newsletterRate},
+		config.TargetLimit{Topics: []string{tenant.Join(newsletter, noisyTenant)}, Rate: campaignSize, Per: campaignEvery})
 }

@@ -71,6 +71,18 @@ func TestSampleStartsWithPendingRecordsAndDeadLetters(t *testing.T) {
 	}
 }
 
+func TestSampleStartsWithOneCampaignThatIsDue(t *testing.T) {
+	for _, now := range []time.Time{epoch, epoch.Add(time.Second), epoch.Add(campaignEvery - time.Second)} {
+		due := 0
+		for _, r := range traffic(time.Time{}, now) {
+			if find(r, tenantHeader) == noisyTenant && find(r, delay.HeaderDelayMS) == "0" {
+				due++
+			}
+		}
+		require.Equal(t, campaignSize, due, now)
+	}
+}
+
 func TestSampleHasSamePendingRecordsWithOrWithoutRestarts(t *testing.T) {
 	var records []delay.Outgoing
 	var from time.Time
@@ -122,7 +134,7 @@ func TestRestartDoesNotRegeneratePastSampleTraffic(t *testing.T) {
 			return sent
 		}
 		require.Greater(t, run(), 5000)
-		require.InDelta(t, 200, run(), 150, "a minute of traffic, without the history")
+		require.InDelta(t, 280, run(), 150, "a minute of traffic, without the history")
 	})
 }
 
