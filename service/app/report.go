@@ -128,7 +128,7 @@ func (r *reporter) tenants(p *parts) *status.TenantReport {
 		return nil
 	}
 	largest := p.scheduler.TenantBacklogs(status.MaxTenants + 1)
-	report := &status.TenantReport{More: len(largest) > status.MaxTenants}
+	report := &status.TenantReport{More: len(largest) > status.MaxTenants, Masked: bool(r.mask)}
 	pauses := p.targets.Decisions().Tenants
 	for _, own := range largest[:min(len(largest), status.MaxTenants)] {
 		b := status.TenantBacklog{Target: p.sources.BusinessOf(own.Target), Tenant: own.Tenant, Waiting: own.Waiting}

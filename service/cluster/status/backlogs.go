@@ -59,7 +59,8 @@ func (b TenantBacklog) Digested() TenantBacklog {
 // TenantReport has the largest backlogs of tenants in one process. A tenant has an entry for each topic that it waits for.
 type TenantReport struct {
 	Largest []TenantBacklog `json:"largest,omitempty"`
-	More    bool            `json:"more,omitempty"` // smaller backlogs are left out
+	More    bool            `json:"more,omitempty"`   // smaller backlogs are left out
+	Masked  bool            `json:"masked,omitempty"` // the process masks the header
 }
 
 // first returns the report with at most n backlogs.
@@ -67,7 +68,7 @@ func (r *TenantReport) first(n int) *TenantReport {
 	if r == nil || len(r.Largest) <= n {
 		return r
 	}
-	return &TenantReport{Largest: r.Largest[:n], More: true}
+	return &TenantReport{Largest: r.Largest[:n], More: true, Masked: r.Masked}
 }
 
 // tenants checks names instead of cleaning them, because a changed name would be another tenant's.
@@ -111,17 +112,14 @@ func (v *View) TenantBacklogs(trusted bool) []TenantBacklog {
 // TenantMask says whether a caller may see the names of tenants. One member's mask is enough, so that a command without the
 // configuration obeys it too.
 func (v *View) TenantMask(trusted bool) tenant.Mask {
-	masks := func(m Member) bool { return m.Report != nil && m.Report.Tenants != nil && m.Report.Tenants.masks() }
+	masks := func(m Member) bool { return m.Report != nil && m.Report.Tenants != nil && m.Report.Tenants.Masked }
 	return v.tenantMask || tenant.Mask(!trusted || slices.ContainsFunc(v.Members, masks))
-}
-
-func (r *TenantReport) masks() bool {
-	return slices.ContainsFunc(r.Largest, func(b TenantBacklog) bool { return b.Hidden })
 }
 
 // reportedTenants returns the backlogs in the members' current reports, and whether those are all that the group has.
 func (v *View) reportedTenants() (all []TenantBacklog, complete bool) {
-	complete = v.Complete() && v.Totals.Rebuilding == 0
+	// The records of a paused target are not sorted by tenant.
+	complete = v.Complete() && v.Totals.Rebuilding == 0 && len(v.Pauses) == 0
 	for i := range v.Members {
 		m := &v.Members[i]
 		if m.State != Reporting || m.Report == nil || m.Totals.Partitions == 0 {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/service/cluster/state"
 )
 
 func backlog(name string, waiting int) TenantBacklog {
@@ -42,6 +44,7 @@ func TestTenantBacklogThatMayBeIncompleteIsALowerBound(t *testing.T) {
 	for name, change := range map[string]func(w *world, b *Report){
 		"list is cut":           func(_ *world, b *Report) { b.Tenants.More = true },
 		"member runs 1.1.0":     func(_ *world, b *Report) { b.Tenants = nil },
+		"target is paused":      func(_ *world, b *Report) { b.Pauses = state.Pauses{"hooks": {}} },
 		"partition is rebuilt":  func(_ *world, b *Report) { b.Partitions[0].Rebuilding = true },
 		"member does not write": func(w *world, _ *Report) { w.assigned["c"] = nil },
 		"partition has moved": func(w *world, b *Report) {
@@ -74,8 +77,12 @@ func TestHiddenTenantsAreSummedButNotNamed(t *testing.T) {
 		require.Equal(t, want, merge(in).TenantBacklogs(true), "the reader's mask")
 
 		b.Tenants = tenants(backlog("acme", 30).Digested())
+		b.Tenants.Masked = true
 		require.NotContains(t, string(encode(t, b)), "acme")
 		require.Equal(t, want, w.viewOf(a, b).TenantBacklogs(true), "one member's mask")
+
+		b.Tenants.Largest = nil
+		require.True(t, bool(w.viewOf(a, b).TenantMask(true)), "the mask of a member without backlogs")
 	})
 }
 
