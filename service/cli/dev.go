@@ -42,8 +42,8 @@ dev prints a login link for the console, and writes a configuration file for oth
 that file, the dlq, pending and targets commands see the same state as the console.
 
 --sample generates the traffic of a sample shop, with delays, cancels, retries, dead letters,
-schedules and a rate limit. It uses a separate data directory. With --data, it adds its records to
-that directory.
+schedules, a rate limit and a noisy tenant. It uses a separate data directory. With --data, it adds
+its records to that directory.
 
 --test-clock is for tests: "scheduler dev advance" then moves the time forward and sends what is
 due. It turns retry jitter off, and also uses a separate data directory unless --data is given.
