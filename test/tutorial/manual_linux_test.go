@@ -94,6 +94,8 @@ func (s *site) prepare(line string) {
 	case has("pause hooks/acme"):
 		s.write("more.yaml", s.printed("tenant_header:"))
 		s.must("sed -i '/^targets:/,$d' scheduler.yaml && cat more.yaml >> scheduler.yaml")
+		s.stop()
+		s.serve("scheduler run")
 	case has("schedules list --header"):
 		s.must(subscribe)
 	case has("trigger sub-42"): // Its first run was too old to be sent.
