@@ -214,7 +214,22 @@ func TestTenantsRatesHoldUnderRandomFaults(t *testing.T) {
 				s.disturb()
 			}
 			s.requireCeiling()
-			require.NotEmpty(t, s.sent)
+
+			s.latency = s.step
+			s.topic = true
+			s.start("last").addRound("slow", 3, tenantsNamed("t", 3))
+			for _, p := range s.processes {
+				p.cannotWrite = false
+				p.lanes = nil
+			}
+			s.dropDead()
+			s.run(20 * time.Second)
+			perSecond := s.config.Targets.Limits[1].PerSecond()
+			d := time.Duration(max(5, 10/perSecond) * float64(time.Second))
+			sent := s.measureTenants(d)
+			for _, id := range tenantsNamed("t", 3) {
+				require.GreaterOrEqual(t, float64(sent[id]), min(0.8*perSecond, 40)*d.Seconds(), "%s after the faults", rate) // A round sends one record a step.
+			}
 		})
 	}
 }
