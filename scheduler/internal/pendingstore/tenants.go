@@ -602,7 +602,7 @@ func (g *tenants) describe(st *Stats) {
 
 func (g *tenants) waitReason() figures.WaitReason {
 	switch reason := g.home.waitReason(); {
-	case g.inFlight > 0:
+	case g.inFlight > 0, g.hasResumed():
 		return figures.WaitBusy
 	case g.unpaused() == 0:
 		return figures.WaitPaused
@@ -611,4 +611,17 @@ func (g *tenants) waitReason() figures.WaitReason {
 	default:
 		return reason
 	}
+}
+
+// hasResumed reports whether a tenant still rests for a pause that has ended.
+func (g *tenants) hasResumed() bool {
+	for _, t := range g.byName {
+		if !t.paused {
+			continue
+		}
+		if paused, _, _ := g.store.cfg.Tenants.Limits.Of(t.target, t.name); !paused {
+			return true
+		}
+	}
+	return false
 }

@@ -80,6 +80,7 @@ type turns struct {
 
 	planned     [2][]turn // by kind
 	credited    int       // the tenants with planned turns
+	expired     int       // the records that have lately expired at their turns; so many more are planned and refetched
 	nextKind    int
 	takesOldest bool // the newest and the oldest newcomer alternate, so that a crowd delays no later one, and none starves
 }
@@ -189,10 +190,11 @@ func (g *tenants) sendPlanned(room int, send func(*Lane, int) bool) (sent int, s
 		if len(left[newcomer]) > 0 && g.contended() {
 			most = 1
 		}
+		credit := t.credit
 		n, goesOn := g.sendTurn(t, most, send)
 		if n > 0 {
 			sent += n
-			u.records -= n
+			u.records -= min(credit-t.credit, u.records)
 			g.nextKind = 1 - kind
 		}
 		if !goesOn {
@@ -219,12 +221,20 @@ func (g *tenants) sendTurn(t *tenantQueue, n int, send func(*Lane, int) bool) (s
 	l := t.lane
 	boot := g.store.due.boot
 	before := l.inFlight
+	expired := g.expired
 	goesOn = send(l, n)
 	g.store.due.evictRefused(l)
 	sent = l.inFlight - before
 	g.inFlight += sent
 	g.waiting -= sent
-	t.credit -= sent
+	if g.expired > expired { // They take nothing from the target, so the turn goes on.
+		t.credit = min(t.credit, l.Waiting())
+		g.expired = min(g.expired, g.store.cfg.Scale.Of(largeBacklog))
+	} else {
+		t.credit -= sent
+		size := g.planSize()
+		g.expired = g.expired * max(size-sent, 0) / size // Time does not lower it, because a refetch may take long.
+	}
 	if sent > 0 {
 		l.stuckSince = 0
 		if t.credit == 0 {
@@ -242,6 +252,14 @@ func (g *tenants) sendTurn(t *tenantQueue, n int, send func(*Lane, int) bool) (s
 		g.rest(t, max(l.rateAgain()-planAhead, boot+planAhead))
 	}
 	return sent, true
+}
+
+// Expired is like Sent, for expired records. At the pace of the target, they would make the records behind them expire too.
+func (l *Lane) Expired(n int, boot time.Duration) {
+	l.Sent(n, boot)
+	if l.tenant != nil {
+		l.tenant.group.expired += n
+	}
 }
 
 // planSize returns how many records the target has lately taken from this partition in planAhead.
@@ -269,8 +287,9 @@ func (g *tenants) plan() {
 			g.offer(t)
 		}
 	}
-	size := g.planSize()
+	forTarget := g.planSize()
 	lanes := g.maxLanes()
+	size := max(forTarget, min(g.expired, lanes))
 	forNewcomers := size
 	if len(g.queued) > 0 {
 		forNewcomers = max(size/newcomerDivisor, 1)
@@ -286,7 +305,7 @@ func (g *tenants) plan() {
 	for n < size && len(g.queued) > 0 && (g.credited < lanes || g.queued[0].credit > 0) {
 		t := g.queued.popFirst()
 		g.clock = max(g.clock, t.at)
-		n += g.grant(t, ordinary, (size+count-1)/count)
+		n += g.grant(t, ordinary, (forTarget+count-1)/count)
 	}
 }
 
@@ -403,10 +422,15 @@ func (g *tenants) rest(t *tenantQueue, until time.Duration) {
 
 // prefetch returns how many payloads a tenant's lane needs in memory.
 func (t *tenantQueue) prefetch() int {
-	if t.group.awake() <= t.group.maxLanes() { // It keeps its lane.
-		return plansFetched * t.credit
+	g := t.group
+	n := t.credit
+	if g.awake() <= g.maxLanes() { // It keeps its lane.
+		n *= plansFetched
 	}
-	return t.credit
+	if n == 0 {
+		return 0
+	}
+	return n + g.expired/max(g.credited, 1)
 }
 
 // waitsForRates reports whether every record waits for its own tenant's pause or rate.
