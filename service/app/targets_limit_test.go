@@ -84,6 +84,7 @@ func TestLimitCoversRetriesAndCreatesStateTopic(t *testing.T) {
 		c.Targets.Allow = []string{base + "*"}
 		c.Targets.Limits = []config.TargetLimit{{Topics: []string{base}, Rate: rate}}
 		want := map[string]int{base: rate, retries: rate, others: 100 * rate} // The last would not drain in time under the limit.
+		want[base+"-missing-redelivery"] = 10 * rate                          // These must not hold up the others.
 		var records []*kgo.Record
 		for target, n := range want {
 			for range n {
