@@ -47,7 +47,8 @@ func IsName(value []byte) bool {
 	return true
 }
 
-func isPlain(r rune) bool { return r != utf8.RuneError && unicode.IsPrint(r) }
+// isPlain is false for "*", because a name that looks like a pattern could not be paused.
+func isPlain(r rune) bool { return r != utf8.RuneError && r != '*' && unicode.IsPrint(r) }
 
 // Join returns how users write a tenant of a topic, such as "hooks/acme". Without a tenant, that is the topic.
 func Join(topic, name string) string {

@@ -16,6 +16,10 @@ func TestIDsAreTheirOwnNames(t *testing.T) {
 	}
 }
 
+func TestNoNameLooksLikeAPattern(t *testing.T) {
+	require.Regexp(t, "^a~[0-9a-f]{64}$", tenant.Name([]byte("a*b")))
+}
+
 func TestFirstSlashEndsTheTopic(t *testing.T) {
 	topic, name, ok := tenant.Split(tenant.Join("hooks", "eu/acme"))
 	require.Equal(t, []any{"hooks", "eu/acme", true}, []any{topic, name, ok})

@@ -31,6 +31,5 @@ to pause one: scheduler targets pause -c my.yaml 'hooks/$(it'\''s) 5%'
 	masked := format(status.TenantBacklog{Target: "hooks", Tenant: "***", Hidden: true, Waiting: 1})
 	require.Contains(t, masked, "hooks/*** (masked)")
 	require.NotContains(t, masked, "pause")
-	require.NotContains(t, format(status.TenantBacklog{Target: "hooks", Tenant: "a*", Waiting: 1}), "pause")
 	require.Empty(t, format())
 }

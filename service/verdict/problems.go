@@ -102,6 +102,9 @@ func limits(v *status.View, trusted bool) []Problem {
 		Severity: Info, Title: "Due records wait for a rate limit", Link: toTargets,
 		Remedy: "If they fall due faster than the limit allows, raise the rate in `targets.limits`.",
 	}
+	if _, n := v.Stored.Tenants.Counts(); n > 0 {
+		limited.Title += ", or for a paused tenant"
+	}
 	waiting := map[string]int{}
 	late := wasLate(v)
 	for i := range v.Targets {

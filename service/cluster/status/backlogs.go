@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
-	"strings"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/tenant"
@@ -33,11 +32,8 @@ type TenantBacklog struct {
 // Name returns the tenant as commands take it, such as hooks/acme.
 func (b TenantBacklog) Name() string { return tenant.Join(b.Target, b.Tenant) }
 
-// Pausable reports whether a pause can be offered. A pause refuses a name that looks like a pattern.
-func (b TenantBacklog) Pausable() bool {
-	named := b.Tenant != "" && !b.Hidden
-	return named && !b.Paused && !strings.Contains(b.Tenant, "*")
-}
+// Pausable reports whether a pause can be offered.
+func (b TenantBacklog) Pausable() bool { return b.Tenant != "" && !b.Hidden && !b.Paused }
 
 // State returns a short label for a table.
 func (b TenantBacklog) State() string {
