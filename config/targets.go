@@ -17,7 +17,7 @@ import (
 // TargetLimit caps the rate of some targets or tenants.
 type TargetLimit struct {
 	// Topics lists names or patterns of targets, or of tenants as TOPIC/TENANT. Each match is limited separately, together with
-	// its retries. A redelivery topic has a limit of its own only under a name or pattern that ends in -redelivery.
+	// its retries. Those of a limited topic have a limit of their own only under a name or pattern that ends in -redelivery.
 	// Default: none.
 	Topics []string `mapstructure:"topics"`
 	// Rate is the most records that the whole group sends to each of these in any period of the given length, such as
@@ -90,21 +90,30 @@ func (t *Targets) LimitsTenantsOf(target, business string) bool {
 }
 
 func (t *Targets) find(target, business string, matchesTenant func(pattern string) bool) (topic string, index int) {
-	index = -1
+	ofBusiness := -1
+	ofTarget := -1
 	for i := range t.Limits {
 		for _, pattern := range t.Limits[i].Topics {
 			topics, tenants, _ := tenant.Split(pattern)
+			if !matchesTenant(tenants) {
+				continue
+			}
 			own := target == business || forRedelivery(topics)
+			matches := delay.MatchGlob(topics, target)
 			switch {
-			case !matchesTenant(tenants):
-			case own && delay.MatchGlob(topics, target):
+			case own && matches:
 				return target, i
-			case !own && index < 0 && delay.MatchGlob(topics, business):
-				index = i // A later entry may still give the redelivery topic a limit of its own.
+			case !own && ofBusiness < 0 && delay.MatchGlob(topics, business):
+				ofBusiness = i // A later entry may still give the redelivery topic a limit of its own.
+			case matches && ofTarget < 0:
+				ofTarget = i
 			}
 		}
 	}
-	return business, index
+	if ofBusiness < 0 && ofTarget >= 0 { // A topic that an entry matches is never unlimited.
+		return target, ofTarget
+	}
+	return business, ofBusiness
 }
 
 // StateTopic returns the topic in which the group's members share which targets are paused. The default

@@ -50,6 +50,15 @@ func TestLimitsMatchTenantsAndRetries(t *testing.T) {
 	require.Equal(t, c.Targets, shown.Targets)
 }
 
+func TestRedeliveryTopicKeepsItsLimitIfItsBusinessTopicHasNone(t *testing.T) {
+	c, err := build("f", []byte(`targets: {limits: [{topics: ["*-billing-*"], rate: 1}, {topics: [hooks], rate: 9}]}`), nil)
+	require.NoError(t, err)
+	topic, i := c.Targets.LimitOf("orders-billing-redelivery", "orders", "")
+	require.Equal(t, []any{"orders-billing-redelivery", 0}, []any{topic, i})
+	topic, i = c.Targets.LimitOf("hooks-billing-redelivery", "hooks", "")
+	require.Equal(t, []any{"hooks", 1}, []any{topic, i})
+}
+
 func TestTenantAfterItsDefaultRateHasNoEffect(t *testing.T) {
 	c, err := build("f", []byte(`targets: {tenant_header: t, limits: [{topics: ["hooks/*"], rate: 1}, {topics: [hooks/gold], rate: 9}]}`), nil)
 	require.NoError(t, err)
