@@ -134,7 +134,7 @@ func benchLibrary(b *testing.B, broker testkafka.Broker, compression string) {
 	c.Producer.Idempotent, c.Producer.RequiredAcks = true, sarama.WaitForAll
 	c.Producer.Return.Successes, c.Producer.Return.Errors = true, true
 	c.Producer.Partitioner = sarama.NewMurmur2Partitioner
-	c.Producer.Compression = codecs[compression]
+	c.Producer.Compression = codecs[compression].id
 	c.Producer.MaxMessageBytes = DefaultBatchBytes
 	c.Producer.Flush.MaxMessages = DefaultBatchRecords
 	p, err := sarama.NewAsyncProducer(broker.Addrs(), c)

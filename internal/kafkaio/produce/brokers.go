@@ -172,8 +172,10 @@ func (bt *brokerTable) connectShared(n *node, now time.Time) {
 func (bt *brokerTable) connect(n *node, slow bool, now time.Time) *conn {
 	c := &conn{
 		node: n, slow: slow, lastUse: now,
-		link:     bt.handle.NewLink(bt.config, n.addr),
-		socket:   &socket{maxRequest: bt.opts.MaxRequestBytes, writeTimeout: bt.config.Net.WriteTimeout, permit: bt.permit},
+		link: bt.handle.NewLink(bt.config, n.addr),
+		socket: &socket{
+			maxRequest: bt.opts.MaxRequestBytes, writeTimeout: bt.config.Net.WriteTimeout, permit: bt.permit, codec: codecs[bt.opts.Compression],
+		},
 		requests: make(chan *request, maxInFlight),
 		quit:     make(chan struct{}),
 	}

@@ -26,6 +26,7 @@ func TestProducerBehavesSameOnFakeAndRealBroker(t *testing.T) {
 		{"many records are written once and in order", manyRecords},
 		{"every byte survives", everyByte},
 		{"every compression", everyCompression},
+		{"every request version", everyVersion},
 		{"timestamps", timestamps},
 		{"keys land where Java puts them", javaPartitions},
 		{"records without a key are spread", keylessSpread},
@@ -132,7 +133,20 @@ func everyCompression(t *testing.T, b testkafka.Broker) {
 		}
 		acks := produceAll(t, b, topic, records, func(o *Options) { o.Compression = codec })
 		require.Equal(t, map[kafkaio.Class]int{0: len(acks)}, classes(acks), codec)
-		requireSameBytes(t, records, testkafka.ReadExactly(t, b, topic, len(acks)))
+		got := testkafka.ReadExactly(t, b, topic, len(acks))
+		requireSameBytes(t, records, got)
+		require.EqualValues(t, codecs[codec].id, got[0].Attrs.CompressionType(), codec)
+	}
+}
+
+// everyVersion covers the Produce versions of produceVersion.
+func everyVersion(t *testing.T, b testkafka.Broker) {
+	for _, version := range []string{"2.1.0", "2.4.0", "2.8.0"} {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		acks := produceAll(t, b, topic, oddRecords(), func(o *Options) { o.Version = version })
+		require.Equal(t, map[kafkaio.Class]int{0: len(acks)}, classes(acks), version)
+		requireSameBytes(t, oddRecords(), testkafka.ReadExactly(t, b, topic, len(acks)))
 	}
 }
 

@@ -18,7 +18,7 @@
 //	schedule.go  held for backoff or the partition's last response, then listed as ready at its leader
 //	linger.go    held while the leader's connection is busy, for at most Options.Linger
 //	brokers.go   sequenced (window.go) and put into a request
-//	writer.go    encoded and written by the connection's goroutine
+//	socket.go    encoded (encode.go) and written by the connection's goroutine
 //	response.go  acknowledged, resent, split or failed, as classify.go decides
 //
 // # Failures

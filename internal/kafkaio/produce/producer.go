@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/IBM/sarama"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
@@ -69,15 +68,6 @@ func (o Options) validate() error {
 		errs = append(errs, fmt.Errorf("a duration of the producer is negative: %v", slices.Min(durations)))
 	}
 	return errors.Join(errs...)
-}
-
-var codecs = map[string]sarama.CompressionCodec{
-	"":       sarama.CompressionNone,
-	"none":   sarama.CompressionNone,
-	"gzip":   sarama.CompressionGZIP,
-	"snappy": sarama.CompressionSnappy,
-	"lz4":    sarama.CompressionLZ4,
-	"zstd":   sarama.CompressionZSTD,
 }
 
 // Producer is an idempotent producer with acks=all.

@@ -113,7 +113,6 @@ type batch struct {
 	part      *partitionState
 	records   []delay.Outgoing
 	bytes     int       // upper bound of the encoded size
-	headers   int       // header count of all records
 	first     time.Time // when the first record came
 	floorMS   int64     // Unix ms when Produce was called for the batch's latest record
 	stampMS   int64     // Unix ms of the first send; the timestamp of records that have none of their own
@@ -168,7 +167,6 @@ func (b *batch) recycle() {
 func (b *batch) add(r *delay.Outgoing, size int, ms int64) {
 	b.records = append(b.records, *r)
 	b.bytes += size
-	b.headers += len(r.Headers)
 	b.floorMS = max(b.floorMS, ms)
 }
 

@@ -10,18 +10,17 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 )
 
-// requestWriter encodes and writes produce requests, on one goroutine for each connection. It has no
+// requestWriter writes produce requests, on one goroutine for each connection. It has no
 // mutable state, and reports to the brokerTable only through the inbox.
 type requestWriter struct {
 	*loopEnv
 	brokers   *brokerTable
-	codec     sarama.CompressionCodec
 	handshake time.Duration // timeout for opening a connection
 }
 
 func newRequestWriter(env *loopEnv, brokers *brokerTable) *requestWriter {
 	return &requestWriter{
-		loopEnv: env, brokers: brokers, codec: codecs[env.opts.Compression],
+		loopEnv: env, brokers: brokers,
 		handshake: min(connection.DialTimeout, env.config.Net.ReadTimeout*4/5),
 	}
 }
@@ -48,8 +47,8 @@ func (w *requestWriter) runConn(c *conn) {
 	}
 }
 
-// transmit writes one produce request, and reports its result to the event loop exactly once. sarama's AsyncProduce has finished
-// encoding when it returns, so transmit can release the encoding buffers before the response arrives.
+// transmit writes one produce request, and reports its result to the event loop exactly once. sarama gets a request without
+// topics, and the socket adds the batches. sarama has written the request, on this goroutine, when AsyncProduce returns.
 func (w *requestWriter) transmit(c *conn, r *request) {
 	faultBeforeWrite(w.ctx)
 	if !r.state.CompareAndSwap(requestWaiting, requestTaken) {
@@ -59,9 +58,9 @@ func (w *requestWriter) transmit(c *conn, r *request) {
 		w.postResponse(r, response{err: io.EOF})
 		return
 	}
-	slab := recordSlabs.Get().(*recordSlab)
+	c.socket.parts = r.parts
 	before := c.link.BytesWritten()
-	err := c.link.Broker.AsyncProduce(w.encode(r, slab), func(resp *sarama.ProduceResponse, err error) {
+	err := c.link.Broker.AsyncProduce(w.emptyRequest(), func(resp *sarama.ProduceResponse, err error) {
 		if resp != nil && resp.ThrottleTime > 0 {
 			now := time.Now()
 			c.socket.mute(now.Add(resp.ThrottleTime))
@@ -69,7 +68,7 @@ func (w *requestWriter) transmit(c *conn, r *request) {
 		}
 		w.postResponse(r, response{resp: resp, err: err, written: true})
 	})
-	slab.release()
+	c.socket.parts = nil
 	if refused := c.link.ReauthenticationError(err); refused != nil {
 		w.postResponse(r, response{err: refused})
 	} else if err != nil {
@@ -84,7 +83,7 @@ func (w *requestWriter) postResponse(r *request, a response) {
 	w.inbox.post(func(now time.Time) { w.brokers.handleResponse(r, a, now) })
 }
 
-func (w *requestWriter) encode(r *request, slab *recordSlab) *sarama.ProduceRequest {
+func (w *requestWriter) emptyRequest() *sarama.ProduceRequest {
 	req := &sarama.ProduceRequest{
 		RequiredAcks: sarama.WaitForAll,
 		Timeout:      int32(w.opts.RequestTimeout / time.Millisecond),
@@ -92,17 +91,6 @@ func (w *requestWriter) encode(r *request, slab *recordSlab) *sarama.ProduceRequ
 	}
 	if w.transaction != nil {
 		req.TransactionalID = &w.transaction.id
-	}
-	records := 0
-	headers := 0
-	for i := range r.parts {
-		records += len(r.parts[i].batch.records)
-		headers += r.parts[i].batch.headers
-	}
-	slab.grow(records, headers)
-	for i := range r.parts {
-		b := r.parts[i].batch
-		req.AddBatch(b.part.topic.name, b.part.index, b.applyFallback(slab.build(&r.parts[i], w.codec)))
 	}
 	return req
 }

@@ -29,6 +29,7 @@ func TestTransactorBehavesSameOnFakeAndRealBroker(t *testing.T) {
 	}{
 		{"records and offsets are there together", togetherThere},
 		{"records alone, offsets alone, nothing", halves},
+		{"every compression", compressedTransactions},
 		{"one refused record keeps everything out", refusedRecord},
 		{"calls that share a transaction fail alone", failAlone},
 		{"a member of an old generation writes nothing", oldGeneration},
@@ -52,6 +53,23 @@ func transactTopics(t *testing.T, b testkafka.Broker, names ...string) []string 
 		b.CreateTopic(names[i], 1, nil)
 	}
 	return names
+}
+
+func compressedTransactions(t *testing.T, b testkafka.Broker) {
+	topics := transactTopics(t, b, "one", "two")
+	var all []int
+	for codec := range codecs {
+		x := testTransactor(t, b, topics[0], func(o *TransactorOptions) { o.Compression = codec })
+		var records []delay.Outgoing
+		for range 100 {
+			records = append(records, nth(topics[0], len(all)), nth(topics[1], len(all)))
+			all = append(all, len(all))
+		}
+		require.NoError(t, x.Transact(t.Context(), records, GroupOffsets{}), codec)
+		require.NoError(t, closeTransactor(t, x, testkafka.Timeout))
+	}
+	requireVisible(t, b, topics[0], all...)
+	requireVisible(t, b, topics[1], all...)
 }
 
 func togetherThere(t *testing.T, b testkafka.Broker) {

@@ -67,7 +67,6 @@ func (l *eventLoop) withdrawFromBatch(b *batch, calls map[call]bool, err *kafkai
 			r.Tag = endedCall
 			c.answer(kafkaio.Ack{Err: err, Uncertain: true})
 		default:
-			b.headers -= len(r.Headers)
 			b.bytes -= recordSize(r)
 			l.acks.bytes -= recordSize(r)
 		}
