@@ -69,6 +69,13 @@ type Stream interface {
 	Close()
 }
 
+// BulkStream is a Stream that can fetch with the response size and the memory of refetches, which saves round trips.
+type BulkStream interface {
+	Stream
+	// SetBulk applies from the next fetch on. Any goroutine may call it.
+	SetBulk(on bool)
+}
+
 // Log reads partitions.
 type Log interface {
 	// Resume opens a stream at the offset from. It first checks whether the log was truncated below reached, the position where an
@@ -98,6 +105,7 @@ type Range struct {
 type Recaller interface {
 	// Recall reads ascending, disjoint ranges of a partition of the topic with the given id, then closes the stream's
 	// channel. Batches have From set and no record outside the ranges. A batch with Lost skips offsets below the log's
-	// start. A failure arrives as a batch with Err, and reading resumes by itself.
+	// start. A failure arrives as a batch with Err, and reading resumes by itself. Batches need a Release only if the ranges
+	// have a Deadline.
 	Recall(topic string, partition int32, id offset.TopicID, ranges []Range) Stream
 }

@@ -8,33 +8,33 @@ import (
 	"delay-scheduler/delay"
 )
 
-func loanOf() (*interceptor, *sharedData) {
-	t := new(interceptor)
-	k := &responseBuffer{owner: t, body: make([]byte, 8)}
+func loanOf() (released *bool, _ *sharedData) {
+	released = new(bool)
+	k := &responseBuffer{body: make([]byte, 8), released: func() { *released = true }}
 	k.refs.Store(1)
-	return t, share(&partitionData{buffer: k})
+	return released, share(&partitionData{buffer: k})
 }
 
 func TestFetchBufferIsReusableOnlyAfterAllBatchesAreReleased(t *testing.T) {
-	in, l := loanOf()
+	released, l := loanOf()
 	var s decodePool
 	first, second := l.batch(&s, new(decodeBuffer), nil), l.batch(&s, new(decodeBuffer), nil)
 	l.release()
 	second.GiveBack()
-	require.Nil(t, in.spare, "the first page is in use")
+	require.False(t, *released, "the first page is in use")
 	first.GiveBack()
-	require.NotNil(t, in.spare)
+	require.True(t, *released)
 }
 
 func TestReleasingBatchTwiceDoesNotFreeFetchBufferEarly(t *testing.T) {
-	in, l := loanOf()
+	released, l := loanOf()
 	var s decodePool
 	b := l.batch(&s, new(decodeBuffer), nil)
 	b.Release()
 	b.Release()
-	require.Nil(t, in.spare, "the stream is not done with it")
+	require.False(t, *released, "the stream is not done with it")
 	l.release()
-	require.NotNil(t, in.spare)
+	require.True(t, *released)
 }
 
 func TestDecodeBufferIsClearedWhenReturnedToPool(t *testing.T) {

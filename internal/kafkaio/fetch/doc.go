@@ -33,7 +33,7 @@
 // buffer.
 //
 // The quick pollers of all brokers share a limit, Options.BufferBytes, on responses that are not released yet, and send no
-// request while it is reached. The refetch pollers share a second limit.
+// request while it is reached. The refetch pollers share a second limit, which bulk streams use too.
 //
 // # Truncation
 //

@@ -3,7 +3,9 @@ package fetch
 import (
 	"encoding/binary"
 	"io"
+	"math/bits"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -32,11 +34,9 @@ type interceptor struct {
 	version       int16
 	rest          []byte // bytes of the response, with its records removed, that sarama has yet to read
 	buffer        *responseBuffer
-	spare         []byte // a released response buffer, for reuse
 }
 
 type responseBuffer struct {
-	owner   *interceptor
 	body    []byte
 	records map[connection.TopicPartition][]byte // each partition's record bytes, as slices of body
 	refs    atomic.Int32                         // number of partitions that still use body
@@ -44,29 +44,29 @@ type responseBuffer struct {
 	released func() // called when refs reaches zero; may be nil
 }
 
-// release drops one partition's reference to the buffer. After the last one, the next response may reuse the memory.
+// release drops one partition's reference to the buffer. After the last one, any response may reuse the memory.
 func (k *responseBuffer) release() {
-	if k != nil && k.refs.Add(-1) == 0 {
-		if k.released != nil {
-			defer k.released()
-		}
-		k.owner.mu.Lock()
-		defer k.owner.mu.Unlock()
-		if cap(k.body) > cap(k.owner.spare) {
-			k.owner.spare = k.body
-		}
+	if k == nil || k.refs.Add(-1) != 0 {
+		return
+	}
+	bodyPool(int64(len(k.body))).Put(new(k.body))
+	if k.released != nil {
+		k.released()
 	}
 }
 
-func (t *interceptor) body(n int64) []byte {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if int64(cap(t.spare)) < n {
-		return make([]byte, n)
+// bodyPools has the released buffers of all connections, so that their memory does not grow with the number of brokers.
+var bodyPools [32]sync.Pool
+
+// bodyPool returns the pool for responses of a size, within a factor of two.
+func bodyPool(size int64) *sync.Pool { return &bodyPools[bits.Len64(uint64(size))] }
+
+func newBody(size int64) []byte {
+	var body []byte
+	if spare, ok := bodyPool(size).Get().(*[]byte); ok && int64(cap(*spare)) >= size {
+		body = *spare
 	}
-	b := t.spare[:n]
-	t.spare = nil
-	return b
+	return slices.Grow(body[:0], int(size))[:size] // Full responses differ by a few bytes, so keep the allocator's rounding.
 }
 
 // inspectRequest notes the version and correlation id of an outgoing fetch request. It relies on sarama
@@ -136,11 +136,11 @@ func (t *interceptor) readFetch(conn io.Reader, version int16, correlationID uin
 	if binary.BigEndian.Uint32(head[4:]) != correlationID || size < 0 || size > int64(sarama.MaxResponseSize) {
 		return head, nil, nil
 	}
-	body := t.body(size)
+	body := newBody(size)
 	if _, err := io.ReadFull(conn, body); err != nil {
 		return nil, nil, err
 	}
-	k = &responseBuffer{owner: t, body: body, records: make(map[connection.TopicPartition][]byte)}
+	k = &responseBuffer{body: body, records: make(map[connection.TopicPartition][]byte)}
 	s := splitter{in: cursor{raw: body}, out: head, records: k.records}
 	s.response(version)
 	if s.in.bad || len(s.in.raw) > s.in.at {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/testing/testkafka"
 )
@@ -97,5 +98,70 @@ func TestUnreadStreamsGiveUpTheirResponses(t *testing.T) {
 				})
 			}
 		}
+	})
+}
+
+func TestBulkStreamUsesTheMemoryOfRefetches(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		const batchBytes, records = 16 << 10, 200
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		writeKilobytes(t, b, batchBytes, testkafka.Numbered(topic, 0, 0, records))
+		f := startFetcher(t, b, func(o *Options) {
+			o.PartitionBytes = batchBytes
+			o.MaxBytes = batchBytes
+			o.BufferBytes = 8 * batchBytes
+			o.RecallBytes = 4 * batchBytes
+		})
+		f.quickLimit.expiry = time.Hour
+		f.refetchLimit.expiry = time.Hour
+		s := f.Open(topic, 0, 0).(kafkaio.BulkStream)
+		// read returns a batch that was fetched after its call.
+		read := func() (batch kafkaio.Batch) {
+			for range 3 {
+				batch.GiveBack()
+				batch = batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return len(b.Records) > 0 })
+			}
+			return batch
+		}
+
+		s.SetBulk(true)
+		held := read()
+		require.True(t, used(f.refetchLimit))
+		require.False(t, used(f.quickLimit))
+		held.GiveBack()
+
+		s.SetBulk(false)
+		read()
+		require.True(t, used(f.quickLimit))
+		require.False(t, used(f.refetchLimit))
+	})
+}
+
+func TestLentRecordsOfPrefetchOutlastLaterResponses(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		const batchBytes, records = 16 << 10, 200
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		writeKilobytes(t, b, batchBytes, testkafka.Numbered(topic, 0, 0, records))
+		f := startFetcher(t, b, func(o *Options) {
+			o.PartitionBytes = batchBytes
+			o.BufferBytes = 8 << 20
+		})
+		f.refetchLimit.expiry = time.Hour
+		_, copies := refetchAll(t, f.Recall(topic, 0, anyTopic, []kafkaio.Range{{Below: records}}))
+
+		var batches []kafkaio.Batch
+		var lent []delay.Record
+		for batch := range f.Recall(topic, 0, anyTopic, []kafkaio.Range{{Below: records, Deadline: time.Now()}}).Batches() {
+			require.NoError(t, batch.Err)
+			batches = append(batches, batch)
+			lent = append(lent, batch.Records...)
+		}
+		require.Equal(t, valuesOf(copies), valuesOf(lent))
+		for _, batch := range batches {
+			batch.GiveBack()
+		}
+		require.False(t, used(f.refetchLimit))
 	})
 }

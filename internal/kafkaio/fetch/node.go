@@ -49,7 +49,8 @@ type partitionRequest struct {
 	partition  int32
 	poll       pollMode
 	refetch    bool
-	connection int // index in node.refetch
+	bulk       bool // see kafkaio.BulkStream
+	connection int  // index in node.refetch
 	from       int64
 	bytes      int32
 	// start and end are the log's start and end offsets as the stream last saw them. A long poll that finds no records replies to
@@ -91,7 +92,7 @@ func newNode(f *Fetcher, addr string) *node {
 	for i := range n.refetch {
 		n.refetch[i] = newPoller(n, "past", f.conf, f.metrics)
 		n.refetch[i].maxBytes = n.opts.refetchResponseBytes()
-		if i > 0 { // Each connection keeps a buffer of its largest response.
+		if i > 0 { // These connections are for the small reads of a prefetch.
 			n.refetch[i].maxBytes = n.opts.PartitionBytes
 		}
 	}

@@ -186,7 +186,8 @@ func (s *stream) decodeAhead(a result) readAhead {
 	s.lastResponse = time.Now()
 	p := s.refetch.prefetch
 	p.sharing = max(p.sharing, a.served)
-	return readAhead{page: s.decodeRefetched(a.part, a.request.from), from: a.request.from}
+	decoded, _ := s.decodeRefetched(a.part, a.request.from, false)
+	return readAhead{page: decoded, from: a.request.from}
 }
 
 // served counts the partitions that got records. With tiered storage, that can be just one of a request. f may be nil.

@@ -149,17 +149,21 @@ func (s *stream) refetchSizeLimit() int32 {
 	return int32(min(max(compressed, s.refetch.batchBytes, minFetchBytes), limit))
 }
 
-// decodeRefetched returns the wanted records of a fetch at an offset, and releases the response. Records beyond
-// refetchPageBytes need another fetch.
-func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
-	defer part.release()
+// decodeRefetched returns the wanted records of a fetch at an offset. Records beyond refetchPageBytes need another fetch.
+// If lend is set, they may point into the response until release is called. If release is nil, they are copies.
+func (s *stream) decodeRefetched(part *partitionData, from int64, lend bool) (p page, release func()) {
+	data := share(part)
+	defer data.release()
 	limit := pageLimit(s.fetcher.refetchPageBytes())
 	s.fetcher.decoders.run(part, func() {
 		into := s.fetcher.buffers.get()
-		defer s.fetcher.buffers.put(into)
 		p = decodeInto(into, s.topic, s.partition, from, part.withLimit(s.fetcher.opts.MaxDecompressedBatch), s.refetch.filter(), limit)
-		// Copy the wanted records, which are a small part of the response, so that the response's buffer can be reused.
+		if lend && len(p.records) > 0 {
+			release = data.batch(&s.fetcher.buffers, into, p.records).Release
+			return
+		}
 		p.records = slices.Clip(copyOut(p.records)) // Without records, it would be the buffer's slice.
+		s.fetcher.buffers.put(into)
 	})
 	s.start = part.LogStartOffset
 	s.end = stableEnd(part)
@@ -170,11 +174,11 @@ func (s *stream) decodeRefetched(part *partitionData, from int64) (p page) {
 	if p.scanned > 0 {
 		s.refetch.expansion = float64(payloadBytes(p.records)) / float64(int64(p.scanned)*s.refetch.recordBytes)
 	}
-	return p
+	return p, release
 }
 
 func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
-	p := s.decodeRefetched(part, s.next)
+	p, release := s.decodeRefetched(part, s.next, s.refetch.prefetch != nil)
 	switch {
 	case p.next > s.next:
 	case p.err != nil:
@@ -189,7 +193,7 @@ func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
 	}
 	from := s.next
 	s.next = s.refetch.usableEnd(p.next)
-	s.deliverRefetched(ctx, kafkaio.Batch{From: from, Records: below(p.records, s.next), Passed: p.scanned})
+	s.deliverRefetched(ctx, kafkaio.Batch{From: from, Records: below(p.records, s.next), Release: release, Passed: p.scanned})
 }
 
 // deliverRefetched delivers the wanted records below s.next, and moves on to the next ones.

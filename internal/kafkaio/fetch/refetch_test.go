@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
@@ -35,6 +36,8 @@ func refetchAll(t testing.TB, s kafkaio.Stream) (all []kafkaio.Batch, records []
 				return all, records
 			}
 			require.NoError(t, b.Err)
+			b.Records = clone.Records(b.Records)
+			b.GiveBack()
 			all, records = append(all, b), append(records, b.Records...)
 		case <-deadline.C:
 			require.FailNow(t, "the recall does not end")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -23,15 +24,18 @@ const (
 	idleCheck = 5 * time.Second
 	// copyAfter is how long a batch may wait for its reader before its records are copied, so that the fetch response can be freed.
 	copyAfter = 200 * time.Millisecond
+	// copyRefetchedAfter is shorter, because all refetches together have room for only two responses.
+	copyRefetchedAfter = 20 * time.Millisecond
 )
 
-// stream reads one partition. Its goroutine owns all fields except out and cancel.
+// stream reads one partition. Its goroutine owns all fields except out, cancel and bulk.
 type stream struct {
 	fetcher   *Fetcher
 	topic     string
 	partition int32
 	out       chan kafkaio.Batch
 	cancel    context.CancelFunc
+	bulk      atomic.Bool
 
 	next       int64 // next offset to fetch
 	earliest   bool  // the stream starts at the log's start offset, which is not known yet
@@ -71,6 +75,9 @@ func (s *stream) Batches() <-chan kafkaio.Batch { return s.out }
 
 // Close implements kafkaio.Stream.
 func (s *stream) Close() { s.cancel() }
+
+// SetBulk implements kafkaio.BulkStream.
+func (s *stream) SetBulk(on bool) { s.bulk.Store(on) }
 
 func (s *stream) run(ctx context.Context) {
 	defer s.cancel()
@@ -151,6 +158,7 @@ func (s *stream) detach() {
 func (s *stream) fetch(ctx context.Context) (result, bool) {
 	w := s.request
 	w.poll = s.poll
+	w.bulk = s.bulk.Load()
 	w.from = s.next
 	w.bytes = s.requestBytes()
 	if s.validation.needed {
@@ -310,11 +318,18 @@ func (s *stream) deliver(ctx context.Context, b kafkaio.Batch) {
 	select {
 	case s.out <- b: // The reader usually waits already, and then no timer is needed.
 	default:
-		if !s.offer(ctx, b, time.After(copyAfter)) {
+		if !s.offer(ctx, b, time.After(s.copyAfter(b))) {
 			return
 		}
 	}
 	s.lastDelivery = time.Now()
+}
+
+func (s *stream) copyAfter(b kafkaio.Batch) time.Duration {
+	if s.refetch != nil && b.Release != nil {
+		return copyRefetchedAfter
+	}
+	return copyAfter
 }
 
 // offer sends a batch to the reader, and returns false if ctx ends first. If the timer channel fires before the batch is received, offer
