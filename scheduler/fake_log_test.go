@@ -205,7 +205,11 @@ type fakeStream struct {
 	quit    chan struct{}
 	once    sync.Once
 	skipTo  func(int64) int64 // nil: all offsets are wanted
+	bulk    atomic.Bool
 }
+
+// SetBulk implements kafkaio.BulkStream.
+func (s *fakeStream) SetBulk(on bool) { s.bulk.Store(on) }
 
 // skipUnwanted removes the unwanted records from a batch, and lets it end at the next wanted offset.
 func (s *fakeStream) skipUnwanted(f *fakeTopic, b *kafkaio.Batch) {

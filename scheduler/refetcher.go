@@ -124,6 +124,9 @@ const (
 	// If a refetch needs fewer than one in sparseRatio records of an offset range, it asks only for those (Range.Only). Otherwise it
 	// takes the whole range, which also supplies payloads for records that fall due meanwhile.
 	sparseRatio = 4
+	// applyChunk is the most refetched records that a turn applies. It exceeds what a turn pops, so that most payloads reach the
+	// index before their records have left it.
+	applyChunk = 2 * pendingstore.Chunk
 )
 
 // refetcher reads payloads from Kafka again after they were dropped from memory. It runs one pass, a single read through the log in
@@ -166,6 +169,8 @@ type pass struct {
 	matched  int64 // the offset after the last record that matched the index
 	mismatch *mismatch
 	err      error
+
+	readBefore, restoredBefore int64 // the refetcher's counts when the pass began
 }
 
 type mismatch struct {
@@ -244,7 +249,7 @@ func (r *refetcher) plan(store *pendingstore.Store, inPriority []bucket.Wanted, 
 func (r *refetcher) begin(store *pendingstore.Store, wanted []bucket.Wanted, boot time.Duration) {
 	slices.SortFunc(wanted, byOffset)
 	wanted = slices.CompactFunc(wanted, func(a, b bucket.Wanted) bool { return a.Offset == b.Offset })
-	r.pass = pass{wanted: wanted, began: boot, counted: true}
+	r.pass = pass{wanted: wanted, began: boot, counted: true, readBefore: r.read, restoredBefore: r.restored}
 	r.unconfirmed = nil
 	r.large, _ = store.AwaitedLarge()
 	r.limits.large.Add(r.large)
@@ -336,7 +341,9 @@ func (r *refetcher) apply(store *pendingstore.Store) *mismatch {
 	if r.blocked && r.kept == 0 {
 		// Count twice the batch's size, because the stream has already fetched the next batch too.
 		r.kept = 2 * batchBytes(r.batch.Records)
-		if !r.limits.keep(r.kept) {
+		if r.limits.keep(r.kept) {
+			r.copyUnread()
+		} else {
 			r.endPass(store)
 			r.suspended = true
 			r.resumeBy = r.clock.Boot() + maxSuspension
@@ -355,7 +362,7 @@ func batchBytes(records []delay.Record) (bytes int64) {
 }
 
 func (r *refetcher) applyFetched(store *pendingstore.Store) {
-	for n := 0; r.runnable() && n < r.scale.Of(readChunk); {
+	for n := 0; r.runnable() && n < r.scale.Of(applyChunk); {
 		next := r.batch.Next
 		if len(r.wanted) > 0 {
 			next = min(next, r.wanted[0].Offset)
@@ -465,6 +472,7 @@ func (r *refetcher) endPass(store *pendingstore.Store) {
 		store.EndPriorityPass()
 	} else {
 		store.EndPass()
+		store.ObservePass(r.read-r.readBefore, r.restored-r.restoredBefore)
 	}
 	boot := r.clock.Boot()
 	if r.prefetch && len(r.wanted) == 0 {

@@ -156,6 +156,9 @@ func (f *File) ReadAt(p []byte, at int64) (int, error) {
 	return len(p), nil
 }
 
+// WriteBack does nothing, because writes take effect at once.
+func (*File) WriteBack() {}
+
 // WriteAt implements io.WriterAt.
 func (f *File) WriteAt(p []byte, at int64) (n int, err error) {
 	d := f.disk

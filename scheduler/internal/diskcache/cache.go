@@ -80,6 +80,9 @@ type Cache struct {
 	runs        atomic.Uint64 // the last run's id
 	promptRuns  atomic.Uint64 // counts the runs that the disk took within pageTime a page
 
+	copying      chan struct{} // a semaphore for the runs from batches
+	waitFromRuns atomic.Uint64 // no batch waits for that until promptRuns has this value
+
 	mu         sync.Mutex // guards the fields below, and all sections that have stopped growing
 	partitions map[*Partition]struct{}
 	queue      []*Partition // those with sections to fill
@@ -100,7 +103,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (_ *Cache, err 
 	c := &Cache{
 		cfg: cfg, sizes: sizesOf(cfg), log: log.With(zap.String("cache_dir", cfg.Dir)), stop: stop,
 		queued: make(chan struct{}, fillers), writing: make(chan struct{}, 1), readBuffers: make(chan []byte, readers),
-		partitions: map[*Partition]struct{}{},
+		partitions: map[*Partition]struct{}{}, copying: make(chan struct{}, copiers),
 	}
 	c.space.limit = int(cfg.Size / int64(c.sizes.page))
 	c.space.diskLimit = c.space.limit

@@ -308,7 +308,11 @@ func (l *fakeLog) randomOperation(faults bool) (hits int) {
 	case op < 12:
 		size := []int{0, 200, 200, 2500, 4030, 20_000}[r.IntN(6)]
 		l.next += r.Int64N(2) * r.Int64N(2*maxSectionOffsets) * r.Int64N(2)
+		first := l.next
 		l.produce(r.IntN(200_000/(size+400)), size, func(int) int64 { return r.Int64N(300) })
+		if r.IntN(2) == 0 {
+			l.endBatch(first)
+		}
 		l.FillFrom(r.Int64N(400))
 	case op < 26:
 		return l.deliver(r.IntN(100))

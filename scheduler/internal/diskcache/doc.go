@@ -8,6 +8,8 @@
 // by due time and offset, and writes it as one run. A run consists of encrypted blocks (file.go), each of which takes one
 // or a few pages of a file that all partitions share. The file has no name, and the key never leaves the process.
 //
+// While sending waits for a backlog to be read, sections end with the reader's batches and are filled from those (batch_fill.go).
+//
 // # Space
 //
 // A block is freed when its last record ends. If a run does not fit, the blocks that are due last are evicted, in any partition.
@@ -17,5 +19,5 @@
 // # Ownership
 //
 // A partition's loop owns the section that is still growing. Cache.mu guards the other sections and the pages, and is never held
-// during I/O. Only Lookup.Read and Cache.Close wait for the disk, and both have a timeout.
+// during I/O. Only Lookup.Read, Partition.FillFromBatch and Cache.Close wait for the disk, and each has a timeout.
 package diskcache

@@ -17,6 +17,8 @@ type File interface {
 	io.Closer
 	// Discard returns a range's space to the file system. It fails if that has no sparse files.
 	Discard(at, length int64) error
+	// WriteBack waits until the writes before its last call have reached the disk, and starts on the later ones.
+	WriteBack()
 	// Space returns the bytes that the file takes plus those that are free, and the size of the file system, or 0 if it is unknown.
 	Space() (usable, total int64, err error)
 }

@@ -63,7 +63,7 @@ func (c *Cache) nextFill(cancel context.CancelFunc) (_ *fill, retry <-chan time.
 	c.queue = slices.Delete(c.queue, i, i+1)
 	f.partition.cancelFill = cancel
 	for _, s := range f.partition.sections {
-		if s.filled == nil {
+		if !s.awaitsFiller() {
 			continue
 		}
 		f.offsets = s.pending.appendTo(f.offsets)
@@ -130,7 +130,7 @@ func (c *Cache) finishFill(f *fill, err error) {
 	}
 	p.cancelFill = nil
 	p.inQueue = false
-	if slices.ContainsFunc(p.sections, func(s *section) bool { return s.filled != nil }) {
+	if slices.ContainsFunc(p.sections, (*section).awaitsFiller) {
 		p.enqueueLocked()
 	}
 }
@@ -240,6 +240,7 @@ func (c *Cache) write(f File, r *run, b *builder) error {
 		}
 		c.metrics.written.Add(float64(size))
 	}
+	f.WriteBack() // Pages count against a container's memory limit, and the kernel can drop only those that are on the disk.
 	return nil
 }
 

@@ -17,8 +17,8 @@ import (
 // It may pass other records too, and omits those that the log no longer has. It runs on a goroutine of the cache.
 type Source func(ctx context.Context, offsets []int64, recordBytes int64, each func(rec *delay.Record, due int64) bool) error
 
-// Partition is one source partition's part of the cache. Only that partition's loop may call its methods, and none of them waits
-// for I/O. A nil Partition caches nothing.
+// Partition is one source partition's part of the cache. Only that partition's loop may call its methods, and only FillFromBatch
+// waits for I/O. A nil Partition caches nothing.
 type Partition struct {
 	cache  *Cache
 	source Source
@@ -243,6 +243,7 @@ type section struct {
 	run       run
 	requested bool          // a fill has been requested at some time
 	filled    chan struct{} // closed when the requested fill ends; nil: none is requested
+	fromBatch bool          // that fill is not for a filler; see FillFromBatch
 	charged   int64         // the section's part of Cache.indexBytes
 
 	// hits and misses count lookups since the last fill. More than toleratedMisses cause another fill.
@@ -287,8 +288,11 @@ func (s *section) endFill() {
 	if s.filled != nil {
 		close(s.filled)
 		s.filled = nil
+		s.fromBatch = false
 	}
 }
+
+func (s *section) awaitsFiller() bool { return s.filled != nil && !s.fromBatch }
 
 // offsetSet is a bitmap of the offsets at or above from.
 type offsetSet struct {

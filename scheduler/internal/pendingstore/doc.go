@@ -39,7 +39,7 @@
 //	Add, Restore         a payload                                 a quarter of the share, if the partition has no other memory
 //	Prepay               the payloads of the next Add calls        nothing
 //	ReserveBatch         a batch that waits with the reader        nothing
-//	KeepHeadroom         a third of the share, left unused         nothing
+//	KeepHeadroom         from a third to all of the share, unused  nothing
 //	Prefetch             the next payloads of the index            nothing
 //	prefetchEvicted      the next payloads of an evicted queue     their slots
 //	refill               a paced or log-order lane's request       nothing

@@ -346,7 +346,8 @@ func (t *laneTable) remove(l *Lane) {
 }
 
 // readyQueue holds due records with payloads, in sending order: first the slice front, then rest[head:]. Records that arrive out of
-// order are inserted only into front, so that an insertion does not copy a long backlog.
+// order are inserted only into front, so that an insertion does not copy a long backlog. front is sorted, and has every record
+// that came back or was refetched: divert and hasReturned rely on that.
 type readyQueue struct {
 	front, rest []bucket.Entry
 	head        int
@@ -369,14 +370,19 @@ func (q *readyQueue) insert(entries []bucket.Entry, order sendOrder) {
 	for n > q.head && order.compare(q.rest[n-1], last) > 0 {
 		n--
 	}
-	q.front = slices.Concat(q.front, entries, q.rest[q.head:n])
+	sorted := len(q.front)
+	q.front = append(q.front, q.rest[q.head:n]...)
+	q.front = append(q.front, entries...)
 	clear(q.rest[q.head:n])
 	q.head = n
 	if n == len(q.rest) {
 		q.rest = q.rest[:0]
 		q.head = 0
 	}
-	slices.SortFunc(q.front, order.compare)
+	// Refetched records usually follow all others, so little of front has to be sorted again.
+	first := slices.MinFunc(q.front[sorted:], order.compare)
+	sorted, _ = slices.BinarySearchFunc(q.front[:sorted], first, order.compare)
+	slices.SortFunc(q.front[sorted:], order.compare)
 }
 
 // merge adds entries in due order to a queue in that order. Unlike insert, it visits only the records that are due after them.

@@ -49,6 +49,8 @@ type memory struct {
 	full      bool  // the index may not grow
 	pinned    bool  // no payload may be evicted (Store.PinPayloads)
 
+	cheapPasses bool // the last pass was cheap (Store.ObservePass)
+
 	allLoans       *Loans
 	loans          loans // of lanes with priority
 	oversizedLoans loans
@@ -595,31 +597,54 @@ func (l *loans) close() {
 	}
 }
 
-// headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
-const headroomDivisor = 3
+const (
+	// headroomDivisor makes the headroom a third of the partition's memory share. For all partitions, that is a sixth of the budget.
+	headroomDivisor = 3
+	// A pass is cheap if it reads at most 1/cheapWasteDivisor more than it needs. Smaller passes then cost hardly more reads.
+	cheapWasteDivisor = 4
+)
 
 // KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, while several lanes have
-// a backlog, or while one passes through the payload cache.
+// a backlog, or while one passes through the payload cache. In the last case it takes up to the whole share while passes are cheap.
 //
 // Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
 // allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
 // Headroom comes only from free memory, because evicting for it would free no page.
 func (s *Store) KeepHeadroom(lagging bool) {
 	m := s.mem
-	needed := lagging && s.sendsBacklog() || s.hasSeveralBacklogs() || s.cachesBacklog(lagging)
+	step := m.account.Share() / headroomDivisor
+	var wanted int64
+	cached := s.cachesBacklog(lagging)
+	m.cheapPasses = m.cheapPasses && cached
 	switch {
-	case needed && m.headroom == 0:
-		if bytes := m.account.Share() / headroomDivisor; m.tryCharge(bytes) {
-			m.headroom = bytes
-		}
-	case !needed && m.headroom > 0:
-		m.refund(m.headroom)
-		m.headroom = 0
+	case m.cheapPasses:
+		wanted = max(m.shareBesideIndexes(), step)
+	case cached, lagging && s.sendsBacklog(), s.hasSeveralBacklogs():
+		wanted = step
+	}
+	more := min(wanted-m.headroom, step)
+	switch {
+	case more < 0:
+		m.refund(-more)
+		m.headroom = wanted
+	case more > 0 && m.tryCharge(more):
+		m.headroom += more
 	}
 }
 
+// shareBesideIndexes returns the partition's share, less an equal part of all indexes. Those must not lack memory for headroom.
+func (m *memory) shareBesideIndexes() int64 {
+	taken := 2 * float64(m.allIndexes.Load()) / float64(m.budget.Limit())
+	return int64(float64(m.account.Share()) * (1 - taken))
+}
+
+// ObservePass tells the store how many records a pass has read, from Kafka or the cache, and how many payloads it has restored.
+func (s *Store) ObservePass(read, restored int64) {
+	s.mem.cheapPasses = restored > 0 && read <= restored+restored/cheapWasteDivisor
+}
+
 // cachesBacklog reports whether overdue records are being read for due order, or are then taken from the payload cache. It holds
-// before the memory is full. With the cache, smaller passes cost no more reads.
+// before the memory is full.
 func (s *Store) cachesBacklog(lagging bool) bool {
 	if s.cfg.Cache == nil || !s.cfg.DueOrder {
 		return false

@@ -1,0 +1,112 @@
+package diskcache
+
+import (
+	"slices"
+	"time"
+
+	"delay-scheduler/delay"
+)
+
+const (
+	// copiers is how many runs from batches are written at once. Their memory comes from the headroom of a backlog.
+	copiers = 2
+	// copyTimeout is how long a batch may wait for the disk. Then a filler reads its records again.
+	copyTimeout = 100 * time.Millisecond
+	// A batch ends a section only if that has minBatchPages, because each run wastes a part of a page.
+	minBatchPages = 4
+)
+
+// FillFromBatch fills the sections that lie within a batch, which saves their second read. Call it after Add has seen the batch.
+// It keeps no record. It blocks for up to copyTimeout, so that the reader does not outrun the disk. dueOf is false for a record
+// that has no due time.
+func (p *Partition) FillFromBatch(records []delay.Record, dueOf func(*delay.Record) (due int64, ok bool)) {
+	if len(records) == 0 {
+		return
+	}
+	if p.endsWithBatch(records[0].Offset) {
+		p.endSection()
+	}
+	c := p.cache
+	deadline := time.Now().Add(copyTimeout)
+	for _, s := range p.beginCopies(records[0].Offset) {
+		if !c.takeCopier(deadline) {
+			p.leaveToFiller(s)
+			continue
+		}
+		b := builders.Get().(*builder)
+		b.reset()
+		for i := range records {
+			rec := &records[i]
+			if !s.pending.has(rec.Offset) { // No fill can change the set before this one.
+				continue
+			}
+			if due, ok := dueOf(rec); ok {
+				b.add(s, rec, due)
+			}
+		}
+		c.wg.Go(func() {
+			if !c.store(s, b) {
+				p.leaveToFiller(s)
+			}
+			builders.Put(b)
+			<-c.copying
+		})
+	}
+}
+
+// endsWithBatch reports whether to end the growing section with the batch that begins at an offset. The next section then lies
+// within the next batch.
+func (p *Partition) endsWithBatch(first int64) bool {
+	s := p.growing
+	if s == nil || s.pending.from < first || !s.scattered() {
+		return false
+	}
+	isRestOfLargeBatch := p.sectionsEnd > first
+	return isRestOfLargeBatch || s.bytes >= minBatchPages*p.cache.sizes.page
+}
+
+// beginCopies returns the unfilled sections from an offset on, and makes lookups wait for them.
+func (p *Partition) beginCopies(first int64) (sections []*section) {
+	p.cache.mu.Lock()
+	defer p.cache.mu.Unlock()
+	if p.cache.health.writes.active(time.Now()) {
+		return nil
+	}
+	for _, s := range p.sections[p.sectionIndexLocked(first-1)+1:] {
+		if !s.requested {
+			s.requested = true
+			s.filled = make(chan struct{})
+			s.fromBatch = true
+			sections = append(sections, s)
+		}
+	}
+	return sections
+}
+
+func (p *Partition) leaveToFiller(s *section) {
+	p.cache.mu.Lock()
+	defer p.cache.mu.Unlock()
+	s.fromBatch = false
+	if slices.Contains(p.sections, s) {
+		p.enqueueLocked()
+	}
+}
+
+// takeCopier reports whether a run may be written. After a timeout, nobody waits until the disk has taken a run promptly.
+func (c *Cache) takeCopier(deadline time.Time) bool {
+	select {
+	case c.copying <- struct{}{}:
+		return true
+	default:
+	}
+	if c.promptRuns.Load() < c.waitFromRuns.Load() {
+		return false
+	}
+	select {
+	case c.copying <- struct{}{}:
+		return true
+	case <-time.After(time.Until(deadline)):
+		c.waitFromRuns.Store(c.promptRuns.Load() + 1)
+		return false
+	}
+}
