@@ -22,8 +22,9 @@ var errNotPending = errors.New("not all records were pending before the due time
 // without a delay-name.
 type burstKind struct {
 	settings
-	named   bool
-	visible bool // end the timing when a read_committed consumer can fetch the last record
+	named      bool
+	compressed bool
+	visible    bool // end the timing when a read_committed consumer can fetch the last record
 }
 
 type burstRun struct {
@@ -31,9 +32,10 @@ type burstRun struct {
 	faults
 	late       spread   // lateness in ms
 	first      float64  // ms from the due time to the first append
+	memory     float64  // peak RSS / documented total
 	duplicates int      // counted only if burstKind.visible is set
 	sarama     transfer // baseline: a topic copy with sarama's producer; set only by the "burst" benchmark
-	own        transfer // baseline: a topic copy with the scheduler's producer; set only by the "burst" benchmark
+	own        transfer // baseline: a topic copy with the scheduler's producer; set only by "burst" and "init"
 }
 
 // burst measures how fast records with one due time are forwarded, compared with plain copies of the same topic. The burst is
@@ -141,7 +143,11 @@ func (b *bench) warmUpWith(ctx context.Context, name string, kind burstKind) {
 func (b *bench) forwardBurst(ctx context.Context, f *fixture, name string, kind burstKind, lead time.Duration) (r burstRun) {
 	n, p := b.o.records, f.start(ctx, kind.settings)
 	due := time.Now().Add(lead).Truncate(time.Millisecond)
-	b.fill(ctx, f.source, n, recipe{target: f.target, due: at(due), named: kind.named}.make)
+	writer := b
+	if kind.compressed {
+		writer = b.compressing()
+	}
+	writer.fill(ctx, f.source, n, recipe{target: f.target, moreTargets: f.moreTargets, due: at(due), named: kind.named, compressible: kind.compressed}.make)
 	p.awaitPendingBefore(ctx, n, due)
 	b.say("  all pending %v before the due time", time.Until(due).Round(10*time.Millisecond))
 	sleep(ctx, time.Until(due)-slowPoll)
@@ -155,13 +161,16 @@ func (b *bench) forwardBurst(ctx context.Context, f *fixture, name string, kind 
 		profiled := b.profileCPU(ctx, p, name, time.Duration(n)*time.Second/250_000)
 		p.awaitForwarded(ctx, n)
 		r.cpu = p.usage().cpu - before.cpu
+		r.memory = float64(p.usage().peak) / float64(must(p.status(ctx)).Budget.Process)
 		profiled()
 		p.stop()
 	})
-	delivered := b.cluster.read(ctx, f.target)
+	byTarget := f.readTargets(ctx)
+	delivered := slices.Concat(byTarget...)
 	first, last := delivered.appendSpan()
 	if kind.visible {
-		last, r.duplicates = must(delivered.visibleAt(readings)), delivered.duplicates(n)
+		last = must(byTarget[0].visibleAt(readings)) // The targets share their transactions.
+		r.duplicates = delivered.duplicates(n)
 	}
 	r.records, r.took, r.first = n, last.Sub(due), float64(first.Sub(due).Milliseconds())
 	r.late, r.faults = spreadOf(delivered.lateness()), delivered.faults(n)

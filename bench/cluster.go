@@ -32,6 +32,8 @@ type cluster struct {
 	admin   *kafkaadmin.Admin
 	server  *testkafka.Server // nil with -brokers
 	created int               // number of topics created so far
+
+	compression string // of the records that senders write; "": none
 }
 
 // openCluster connects to the given brokers, or starts a broker if the list is empty.

@@ -43,8 +43,12 @@ func (b *bench) outageOrders(ctx context.Context) {
 	inLogOrder := defaults
 	inLogOrder.logOrder = true
 	byLog, byDue := alternate(b.o.longRuns(),
-		func(n int) outageRun { return b.outageOnce(ctx, fmt.Sprintf("log-order-%d", n), inLogOrder, brokers) },
-		func(n int) outageRun { return b.outageOnce(ctx, fmt.Sprintf("due-order-%d", n), defaults, brokers) })
+		func(n int) outageRun {
+			return b.outageOnce(ctx, fmt.Sprintf("log-order-%d", n), headlineBacklog, inLogOrder, brokers)
+		},
+		func(n int) outageRun {
+			return b.outageOnce(ctx, fmt.Sprintf("due-order-%d", n), headlineBacklog, defaults, brokers)
+		})
 	b.reportOutage("outage, due order", defaults, byDue)
 	b.reportOutage("outage, log order", inLogOrder, byLog)
 }
@@ -64,7 +68,7 @@ func (b *bench) configInit(ctx context.Context) {
 	defer outer.close()
 	b, brokers := outer.distantCluster(networkRoundTrip)
 	b.reportOutage("config init, outage", s, repeat(b.o.longRuns(), func(n int) outageRun {
-		return b.outageOnce(ctx, fmt.Sprintf("config-init-outage-%d", n), s, brokers)
+		return b.outageOnce(ctx, fmt.Sprintf("config-init-outage-%d", n), headlineBacklog, s, brokers)
 	}))
 }
 
@@ -76,11 +80,14 @@ func (b *bench) reportInitTraffic(bursts []burstRun, steady []windowRun) {
 	reportFaults(b.report, "config init, steady", steady...)
 }
 
-// outageOnce writes headlineBacklog while a scheduler is stopped, and times it from its start to the last append. A plain copy
+// outageOnce writes a backlog while a scheduler is stopped, and times it from its start to the last append. A plain copy
 // follows on the same link.
-func (b *bench) outageOnce(ctx context.Context, name string, s settings, brokers []string) (r outageRun) {
-	w := headlineBacklog.scaled(b.o.readsScale, b.o.readsTime)
-	f := b.withExactProgress().fixture(ctx)
+func (b *bench) outageOnce(ctx context.Context, name string, w readsRow, s settings, brokers []string) (r outageRun) {
+	w = w.scaled(b.o.readsScale, b.o.readsTime)
+	w.named = b.o.input.named
+	w.compressed = b.o.input.compressed
+	s.partitions = b.o.input.partitions
+	f := b.withExactProgress().inputFixture(ctx)
 	defer f.close()
 	start := func() *process {
 		p := f.process(s)

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -44,6 +46,35 @@ func TestHeadlineGivesDueOrderBeforeLogOrder(t *testing.T) {
 	require.Contains(t, headline, "peaks at 400 MiB")
 	require.Regexp(t, `config init.* 300,000 records/s.* 11 ms.* 33 s`, headline)
 	require.Regexp(t, `(?s)\| 42 s \| 4\.2 \|.*\| 33 s \| 3\.3 \|.*\| 15 s \| 1\.5 \|`, all.render("benchmarks.md"))
+}
+
+func TestSidecarRowsAreJudgedAndShown(t *testing.T) {
+	b := &bench{report: reportOf("Monday")}
+	s := builds{b, b}
+	burst := func(took, cpu time.Duration) []burstRun {
+		return []burstRun{{transfer: transfer{records: 1_000_000, took: took, cpu: cpu}, own: transfer{records: 1_000_000, took: time.Second}}}
+	}
+	s.reportInitBurst(false, burst(2*time.Second, time.Second), burst(3*time.Second, 2*time.Second))
+	s.reportInitOutage([]outageRun{{backlogRun{seconds: 10, first: 4, again: 0.05}, 4}}, []outageRun{{backlogRun{seconds: 20, first: 8, again: 1}, 4}})
+	require.False(t, b.report.missed())
+	s.reportInitBurst(true, burst(2*time.Second, time.Second), burst(3*time.Second, 2*time.Second))
+	require.True(t, b.report.missed(), "exactly-once must gain more")
+	for i := range b.report.Figures {
+		b.report.Figures[i].Measurement = "init-outage"
+	}
+
+	page := published(t).with(b.report).render("benchmarks.md")
+
+	require.Contains(t, page, "| Outage: time, against a plain copy | 2.50 (10.00 s against 4.00 s)")
+}
+
+func TestInputFlagRejectsUnknownVariant(t *testing.T) {
+	o, err := parse([]string{"-input", "named,partitions"}, io.Discard)
+	require.NoError(t, err)
+	require.Equal(t, input{named: true, partitions: 200}, o.input)
+
+	_, err = parse([]string{"-input", "zipped"}, io.Discard)
+	require.ErrorContains(t, err, `unknown variant "zipped": choose from compressed`)
 }
 
 func TestHeadlineRunsUseDefaults(t *testing.T) {

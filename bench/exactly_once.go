@@ -95,14 +95,14 @@ func (c *cluster) watchStable(ctx, watching context.Context, topic string, poll 
 // visibleAt returns the time at which a read_committed consumer could first fetch every record in d. That is the time of the
 // first poll at which the topic's last stable offsets had passed all those records.
 func (d deliveries) visibleAt(readings []stableAt) (time.Time, error) {
-	var ends [partitions]int64
+	ends := map[int32]int64{}
 	for _, r := range d {
 		ends[r.partition] = max(ends[r.partition], r.offset+1)
 	}
 	for _, reading := range readings {
 		stable := true
 		for partition, end := range ends {
-			stable = stable && reading.bounds[int32(partition)].Stable >= end
+			stable = stable && reading.bounds[partition].Stable >= end
 		}
 		if stable {
 			return reading.at, nil

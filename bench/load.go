@@ -153,7 +153,7 @@ func (g generator) from(start int) generator {
 }
 
 func (c *cluster) newSender(linger time.Duration) *load.Sender {
-	return must(load.NewSender(produce.Options{Options: c.options(), Linger: linger}))
+	return must(load.NewSender(produce.Options{Options: c.options(), Linger: linger, Compression: c.compression}))
 }
 
 // withSender calls write with a new sender, and waits until its records are acknowledged.
@@ -182,6 +182,14 @@ func (b *bench) fill(ctx context.Context, topic string, n int, generate generato
 	bytes = b.cluster.send(ctx, topic, load.Plan{Count: n}, generate)
 	b.say("  %d records written in %v", n, time.Since(began).Round(10*time.Millisecond))
 	return bytes
+}
+
+// compressing returns a copy of b that writes compressed batches.
+func (b *bench) compressing() *bench {
+	own := *b
+	own.cluster = new(*b.cluster)
+	own.cluster.compression = "zstd"
+	return &own
 }
 
 // pace writes rate records per second for the duration of the flag -for, and returns how many it wrote.

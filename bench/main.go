@@ -103,7 +103,7 @@ var measurements = append([]measurement{
 	{"missing-target", (*bench).missingTarget},
 	{"nats-burst", (*bench).natsBurst},
 	{"nats-steady", (*bench).natsSteady},
-}, slices.Concat(incidentMeasurements(), readsMeasurements(), isolationMeasurements(), tenantMeasurements(1, members))...)
+}, slices.Concat(initMeasurements, incidentMeasurements(), readsMeasurements(), isolationMeasurements(), tenantMeasurements(1, members))...)
 
 func measurementNames() []string {
 	var names []string

@@ -20,7 +20,7 @@ const leastLoadRate = 100_000
 
 // sizeFlags are the flags that change the workload. Setting one disables -write, because the published results must be those of
 // the default workload.
-var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate limit-rate window for least-delay most-delay scattered-span reads-scale reads-time")
+var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate limit-rate window for least-delay most-delay scattered-span reads-scale reads-time input")
 
 // options are the command's flags, and the durations derived from them.
 type options struct {
@@ -38,6 +38,7 @@ type options struct {
 	readsScale, readsTime float64
 	readsLead, slowFor    time.Duration
 	only                  []string
+	input                 input
 	profile               string
 	jsonOut, quick, write bool
 	args                  []string // the command line, for the report
@@ -99,7 +100,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, carry, baseline, nats-burst, cancel and find, and of the dead letters of console; first-send and incident take two fifths of it")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, memory, restart, replay, scan, named-burst, exactly-once-burst, init-burst, init-exactly-once, carry, baseline, nats-burst, cancel and find, and of the dead letters of console; first-send and incident take two fifths of it")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, first-send-large, skip, scattered, history, console and tenants-pending, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
@@ -117,6 +118,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.Float64Var(&o.readsScale, "reads-scale", 1, "factor for the records and the memory budget of the reads and isolation measurements")
 	f.Float64Var(&o.readsTime, "reads-time", 1, "factor for the period in which their records are due")
 	f.DurationVar(&o.readsLead, "reads-lead", 0, "time to produce their records before the first is due (default: derived from their number)")
+	f.Func("input", "variants of the init measurements and of the outages of outage-orders and config-init, comma separated: compressed, named, targets (5), partitions (200), brokers (3; only for outages)", o.input.set)
 	f.DurationVar(&o.slowFor, "slow-for", 0, "time after which the slow link of an isolation measurement recovers (default: never)")
 	f.StringVar(&only, "only", "", "measurements to run, comma separated: "+strings.Join(measurementNames(), ", ")+" (default: all)")
 	f.BoolVar(&o.quick, "quick", false, "smoke test with small counts: only early, lost or duplicate records fail it")
@@ -132,7 +134,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 			"baseline-restart", "baseline-idle", "baseline-replay")
 	}
 	for name, group := range map[string][]measurement{
-		"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements(),
+		"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements(), "init": initMeasurements,
 		"tenants": tenantMeasurements(1, members), "tenants-1": tenantMeasurements(1), "tenants-3": tenantMeasurements(members),
 	} {
 		if i := slices.Index(o.only, name); i >= 0 {

@@ -12,6 +12,7 @@ var (
 	backlogNames = []string{
 		"outage", "outage-orders", "outage-due-order", "due-order-scattered", "due-order-sorted", "due-order-small", "first-start",
 		"large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target",
+		"init-burst", "init-exactly-once", "init-outage",
 	}
 
 	goalBacklogCost = goal{must: 1.2, aim: 1}
@@ -25,6 +26,7 @@ type backlogRun struct {
 	faults
 
 	seconds, cpu float64
+	first        float64 // seconds until the first append
 	again        float64 // bytes refetched / delivered
 	memory       float64 // peak RSS / documented total
 	peak         float64 // RSS in MiB
@@ -120,17 +122,22 @@ func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, be
 	used := p.usage()
 	documented := must(p.status(ctx)).Budget.Process
 	p.stop()
-	delivered := slices.Concat(per(f.targets(), func(target string) deliveries { return b.cluster.read(ctx, target) })...)
-	_, last := delivered.appendSpan()
+	byTarget := f.readTargets(ctx)
+	delivered := slices.Concat(byTarget...)
+	first, last := delivered.appendSpan()
 	r := backlogRun{
 		faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), cpu: used.cpu.Seconds(),
 		again:  metrics[refetchedBytes] / float64(size),
 		memory: float64(used.peak) / float64(documented), peak: float64(used.peak >> 20),
-		overtaken: delivered.overtaken(),
+		overtaken: sum(per(byTarget, deliveries.overtaken)), first: first.Sub(began).Seconds(),
 	}
-	b.say("%s: %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
-		name, r.seconds, r.cpu, r.again, used.peak>>20, documented>>20)
+	b.say("%s: %.1f s, the first after %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
+		name, r.seconds, r.first, r.cpu, r.again, used.peak>>20, documented>>20)
 	return r
+}
+
+func (f *fixture) readTargets(ctx context.Context) []deliveries {
+	return per(f.targets(), func(target string) deliveries { return f.b.cluster.read(ctx, target) })
 }
 
 // awaitAllTargets waits until the targets have n records together. Of those that get equal parts, it polls one for most of the time.

@@ -276,7 +276,7 @@ func (p *process) awaitPendingBefore(ctx context.Context, n int, due time.Time) 
 // awaitForwarded waits until all records are forwarded, except p.backlog long-delayed ones. n only scales the timeout.
 func (p *process) awaitForwarded(ctx context.Context, n int) {
 	p.await(ctx, timeoutFor(n), slowPoll, "the records to be forwarded", func(s status) bool {
-		return len(s.Partitions) == partitions && s.pending() == p.backlog
+		return len(s.Partitions) == cmp.Or(p.partitions, partitions) && s.pending() == p.backlog
 	})
 }
 

@@ -107,9 +107,12 @@ func (f *fixture) copyTime(ctx context.Context, n int, brokers []string) time.Du
 
 // distantCluster starts a broker that the returned bench reaches directly. At the returned addresses, its answers are delayed.
 func (f *fixture) distantCluster(roundTrip time.Duration) (_ *bench, delayed []string) {
-	server := must(testkafka.Launch(testkafka.WithOptimizer(), testkafka.WithHeap(heap), testkafka.WithProxy()))
+	brokers := max(f.b.o.input.brokers, 1)
+	server := must(testkafka.Launch(testkafka.WithOptimizer(), testkafka.WithHeap(heap), testkafka.WithProxy(), testkafka.WithBrokers(brokers)))
 	f.onClose(func() { _ = server.Close() })
-	server.Proxy(0).Delay(roundTrip)
+	for node := range brokers {
+		server.Proxy(node).Delay(roundTrip)
+	}
 	own := *f.b
 	own.cluster = must(openCluster(server.InternalAddrs()))
 	f.onClose(func() { _ = own.cluster.close() })
