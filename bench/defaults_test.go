@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/service/admin/configinit"
 )
 
-// withRunsOfDefaults returns the published results, with invented runs of the measurements in defaults.go and of restart-large.
+// withRunsOfDefaults returns the published results, with invented runs of the measurements in defaults.go and init.go, and of restart-large.
 func withRunsOfDefaults(t *testing.T) results {
 	t.Helper()
 	b := &bench{report: reportOf("Monday")}
@@ -33,6 +33,14 @@ func withRunsOfDefaults(t *testing.T) results {
 		b.reportInitTraffic([]burstRun{{transfer: transfer{records: 300_000, took: 1e9}}}, []windowRun{{p50: 11, p99: 21}})
 		b.reportOutage("config init, outage", defaults, taking(33))
 	})
+	s := builds{b, b}
+	burst := func(took time.Duration) []burstRun {
+		moved := transfer{records: 1_000_000, took: took, cpu: took}
+		return []burstRun{{transfer: moved, own: moved}}
+	}
+	as("init-burst", func() { s.reportInitBurst(false, burst(2*time.Second), burst(3*time.Second)) })
+	as("init-exactly-once", func() { s.reportInitBurst(true, burst(2*time.Second), burst(3*time.Second)) })
+	as("init-outage", func() { s.reportInitOutage([]outageRun{{backlogRun{seconds: 10, first: 4}, 4}}, taking(20)) })
 	as("restart-large", func() { b.reportRestartPeak("10 M pending", 400<<20) })
 	return published(t).with(b.report)
 }
@@ -49,23 +57,11 @@ func TestHeadlineGivesDueOrderBeforeLogOrder(t *testing.T) {
 }
 
 func TestSidecarRowsAreJudgedAndShown(t *testing.T) {
-	b := &bench{report: reportOf("Monday")}
-	s := builds{b, b}
-	burst := func(took, cpu time.Duration) []burstRun {
-		return []burstRun{{transfer: transfer{records: 1_000_000, took: took, cpu: cpu}, own: transfer{records: 1_000_000, took: time.Second}}}
-	}
-	s.reportInitBurst(false, burst(2*time.Second, time.Second), burst(3*time.Second, 2*time.Second))
-	s.reportInitOutage([]outageRun{{backlogRun{seconds: 10, first: 4, again: 0.05}, 4}}, []outageRun{{backlogRun{seconds: 20, first: 8, again: 1}, 4}})
-	require.False(t, b.report.missed())
-	s.reportInitBurst(true, burst(2*time.Second, time.Second), burst(3*time.Second, 2*time.Second))
-	require.True(t, b.report.missed(), "exactly-once must gain more")
-	for i := range b.report.Figures {
-		b.report.Figures[i].Measurement = "init-outage"
-	}
+	all := withRunsOfDefaults(t)
 
-	page := published(t).with(b.report).render("benchmarks.md")
-
-	require.Contains(t, page, "| Outage: time, against a plain copy | 2.50 (10.00 s against 4.00 s)")
+	require.True(t, *all.figure("sidecar's burst: throughput / earlier build").Held)
+	require.False(t, *all.figure("sidecar's exactly-once burst: throughput / earlier build").Held, "it must gain more")
+	require.Contains(t, all.render("benchmarks.md"), "| Outage: time, against a plain copy | 2.50 (10.00 s against 4.00 s)")
 }
 
 func TestInputFlagRejectsUnknownVariant(t *testing.T) {
