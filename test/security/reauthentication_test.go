@@ -1,12 +1,15 @@
 package security
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,4 +103,67 @@ func reauthentication(t *testing.T, b *testkafka.Cluster, issuer *testkafka.Issu
 		}
 	}
 	w.arrived(written)
+}
+
+// agedConn reports a write of records well after its first SASL session has expired. The broker would have closed it by then,
+// had it not logged in again.
+type agedConn struct {
+	net.Conn
+	opened  time.Time
+	renewed *atomic.Bool
+}
+
+func (c agedConn) Write(encrypted []byte) (int, error) {
+	const session = 3 * time.Second // of the default listener
+	if len(encrypted) > 1000 && time.Since(c.opened) > session+time.Second {
+		c.renewed.Store(true)
+	}
+	return c.Conn.Write(encrypted)
+}
+
+func codecsOverTLS(t *testing.T, b *testkafka.Cluster) {
+	w := newWorld(t, b, user)
+	c := w.settings("")
+	c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = b.Authority().Issue(t, "codecs").Files(t)
+	type client struct {
+		*produce.BatchWriter
+		renewed atomic.Bool
+	}
+	var clients []*client
+	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
+		one := new(client)
+		o := produce.Options{Options: setup.Cluster(c, zap.NewNop()), Compression: codec, Patience: patience}
+		o.Client = nil // The process's client would not use the dialer.
+		o.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
+			conn, err := net.Dial(network, address)
+			return agedConn{Conn: conn, opened: time.Now(), renewed: &one.renewed}, err
+		})
+		var err error
+		one.BatchWriter, err = produce.NewBatchWriter(o, nil, zap.NewNop())
+		require.NoError(t, err)
+		defer one.Close()
+		clients = append(clients, one)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+
+	var want [][]byte
+	for renewed := false; !renewed; <-tick.C {
+		renewed = true
+		for _, one := range clients {
+			value := make([]byte, 20_000) // more than one TLS record
+			_, _ = rand.Read(value)
+			var result produce.Result
+			require.NoError(t, one.Write(ctx, map[string][]delay.Outgoing{w.target(): {{Value: value, Tag: &result}}}))
+			require.NoError(t, result.Err)
+			want = append(want, value)
+			renewed = renewed && one.renewed.Load()
+		}
+	}
+
+	for i, r := range testkafka.ReadExactly(t, b, w.target(), len(want)) {
+		require.True(t, bytes.Equal(want[i], r.Value), "record %d", i)
+	}
 }

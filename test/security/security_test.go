@@ -31,6 +31,7 @@ func TestSchedulerDeliversOnClusterWithTLSAndSASLAndACLs(t *testing.T) {
 	t.Run("OAuth loses nothing through refreshes and an outage of the issuer", func(t *testing.T) { clientCredentials(t, b, issuer) })
 	t.Run("OAuth follows a token file", func(t *testing.T) { tokenFile(t, b, issuer) })
 	t.Run("OAuth connections of every kind reauthenticate", func(t *testing.T) { reauthentication(t, b, issuer) })
+	t.Run("every codec is written by TLS through a repeated login", func(t *testing.T) { codecsOverTLS(t, b) })
 	t.Run("Kerberos loses nothing through expiry, an outage of the KDC and a new key", func(t *testing.T) { ticketExpiry(t, b, kdc) })
 	t.Run("Kerberos takes a password", func(t *testing.T) { kerberosPassword(t, b, kdc) })
 	t.Run("Kerberos refusals of the broker are explained", func(t *testing.T) { kerberosRefusals(t, b, kdc) })
