@@ -258,7 +258,7 @@ func (c *saramaClient) probeCoordinator(ctx context.Context, waiting func() bool
 	}
 }
 
-// strategy wraps sarama's assignor to observe the progress of a join.
+// strategy wraps sarama's assignor to observe the progress of a join, and to adjust its plan.
 type strategy struct {
 	sarama.BalanceStrategy
 	client     *saramaClient
@@ -267,6 +267,8 @@ type strategy struct {
 	assigned   []byte             // the assignor's user data from the last assignment
 	claims     map[string][]int32 // partitions assigned in the current join, by topic
 	excused    map[string]bool    // if this member is the group leader: the result of excusedStandbys
+
+	divideTopics bool // Options.DivideTopics
 }
 
 // SubscriptionUserData implements sarama.SubscriptionUserDataBalanceStrategy.
@@ -279,9 +281,19 @@ func (s *strategy) Plan(members map[string]sarama.ConsumerGroupMemberMetadata, t
 	s.client.onNewGeneration()
 	addAnnounced(topics, members, s.subscribed)
 	s.client.setPlanned(topics)
-	plan, err := s.BalanceStrategy.Plan(members, topics)
+	previous, cleaned, err := s.readPrevious(members)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := s.BalanceStrategy.Plan(cleaned, topics)
+	if err != nil {
+		return nil, err
+	}
+	if s.divideTopics {
+		divideTopics(plan, members, previous)
+	}
 	s.excused = excusedStandbys(members, plan)
-	return plan, err
+	return plan, nil
 }
 
 // OnAssignment runs when the join is complete. It saves the assigned partitions and hides them from sarama.

@@ -17,7 +17,8 @@
 //   - Coordinator lookups are retried, so a lost connection does not end the session.
 //
 // Members may have different topics and ACLs. Each announces its topics' partition counts, so that the leader can
-// assign topics that it may not describe (partitions.go).
+// assign topics that it may not describe (partitions.go). With Options.DivideTopics, members with the same topics get
+// equal parts of each (divide.go).
 //
 // A member without a configured instance id can choose one itself (identity.go). It is then a static member,
 // but still leaves the group when it stops.

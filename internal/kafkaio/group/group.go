@@ -92,6 +92,7 @@ func New(o Options, h kafkaio.Handler, log *zap.Logger, reg prometheus.Registere
 	if err != nil {
 		return nil, fmt.Errorf("configure the group's client: %w", err)
 	}
+	client.strategy.divideTopics = o.DivideTopics
 	g.client = client
 	g.lookups = g.claimLookups()
 	g.status.lastResponse = client.coordinator.LastResponse

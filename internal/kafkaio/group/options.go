@@ -48,6 +48,8 @@ type Options struct {
 	Match func(topic string) bool
 	// Topics, if set, are the only topics that Match can select. The member then never lists all topics of the cluster.
 	Topics []string
+	// DivideTopics makes this member, as the group leader, even out each topic's partitions, and not only the members' totals.
+	DivideTopics bool
 	// Listed, if set, is called with the topics that Match selects, after each successful listing. It must not block.
 	Listed func(topics map[string]offset.TopicID)
 	// Announce holds key-value pairs that the member publishes to the group with every join. Read them with Admin.DescribeGroup.
