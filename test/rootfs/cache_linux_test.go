@@ -49,7 +49,7 @@ func TestPayloadCacheNeedsOnlyItsDirectory(t *testing.T) {
 			require.NoError(t, err)
 			hits := regexp.MustCompile(`(?m)^delay_scheduler_cache_hits_total [1-9]`).Match(metrics)
 			if !hits && strings.Contains(p.Output(), "free space on the disk") {
-				t.Skip("less than a fifth of this disk is free")
+				t.Skip("less than 16% of this disk is free")
 			}
 			require.Equal(t, name == "volume", hits)
 			if !hits {

@@ -477,9 +477,10 @@ func (h *latestFirst) Pop() any {
 func (c *Cache) position(number int32) int64 { return int64(number) * int64(c.sizes.page) }
 
 const (
-	// The cache leaves 1/reserveDivisor of the file system free. The kubelet evicts pods from a nearly full disk, and does not see
-	// that the cache's unlinked file is the cause.
-	reserveDivisor = 5
+	// reservePerMille is how much of the file system the cache leaves free. The kubelet rounds, so it deletes images as soon as less
+	// than 16% is free. It evicts pods below 15%, and does not see that the cache's unlinked file is the cause.
+	// The 0.1% more is for what others write between two measurements.
+	reservePerMille = 161
 	// reclaimInterval lets freed pages collect, so that neighbours are discarded together or reused first.
 	reclaimInterval = time.Second
 	// idleInterval is how often an empty cache tries its disk, so that a fault shows before a backlog needs the cache.
@@ -496,7 +497,7 @@ func (c *Cache) measure(f File) error {
 	}
 	size := c.cfg.Size
 	if total > 0 {
-		size = min(size, max(usable-total/reserveDivisor, 0))
+		size = min(size, max(usable-total/1000*reservePerMille, 0))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

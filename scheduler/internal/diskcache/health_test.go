@@ -45,7 +45,7 @@ func TestShortageIsShownWhileRecordsDoNotFit(t *testing.T) {
 
 func TestSmallDiskIsShownBeforeABacklog(t *testing.T) {
 	withCache(t, 8<<20, func(t *testing.T, f *fixture) {
-		f.disk.SetSpace(23<<20, 100<<20)
+		f.disk.SetSpace(164<<20, 1000<<20)
 		after(2 * idleInterval)
 		require.Contains(t, f.Problems().Shortage, "it can use 3 of 8 MiB")
 	})

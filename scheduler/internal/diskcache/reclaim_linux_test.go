@@ -13,7 +13,7 @@ import (
 )
 
 func TestF129CacheLeavesRoomOnARealFileSystem(t *testing.T) {
-	const total, reserve = 1000 << 10, 200 << 10
+	const total, reserve, step = 1000 << 10, 164 << 10, 100 << 10 // The reserve is in whole pages.
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1000k"); err != nil {
 		t.Skipf("this user may not mount a file system: %v", err)
@@ -31,11 +31,11 @@ func TestF129CacheLeavesRoomOnARealFileSystem(t *testing.T) {
 		application, err := os.Create(filepath.Join(dir, "application.log"))
 		require.NoError(t, err)
 		defer application.Close()
-		for written := 0; written < total; written += reserve {
-			_, err := application.Write(make([]byte, reserve))
+		for written := 0; written < total; written += step {
+			_, err := application.Write(make([]byte, step))
 			require.NoError(t, err, "after %d bytes", written)
 			after(reclaimInterval)
-			require.EqualValues(t, max(total-written-2*reserve, 0), c.Used())
+			require.EqualValues(t, max(total-written-step-reserve, 0), c.Used())
 		}
 
 		require.NoError(t, application.Truncate(0))

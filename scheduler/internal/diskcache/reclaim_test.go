@@ -8,7 +8,7 @@ import (
 
 func TestCacheLeavesAReserveOnTheDisk(t *testing.T) {
 	const fits = 512 << 10
-	for name, disk := range map[string]struct{ total, reserve int64 }{"small": {100 << 20, 20 << 20}, "large": {1000 << 30, 200 << 30}} {
+	for name, disk := range map[string]struct{ total, reserve int64 }{"small": {1000 << 16, 161 << 16}, "large": {1000 << 30, 161 << 30}} {
 		t.Run(name, func(t *testing.T) {
 			withCache(t, 8<<20, func(t *testing.T, f *fixture) {
 				f.disk.SetSpace(disk.reserve+fits, disk.total)
@@ -26,7 +26,7 @@ func TestCacheLeavesAReserveOnTheDisk(t *testing.T) {
 }
 
 func TestCacheShrinksWhenOthersFillTheDisk(t *testing.T) {
-	const total, reserve, fits = 100 << 20, 20 << 20, 512 << 10
+	const total, reserve, fits = 1000 << 16, 161 << 16, 512 << 10
 	withCache(t, 8<<20, func(t *testing.T, f *fixture) {
 		l := f.open()
 		l.scatter(5000, 1)
@@ -50,7 +50,7 @@ func TestCacheShrinksWhenOthersFillTheDisk(t *testing.T) {
 }
 
 func TestCacheWithoutSparseFilesShrinksByStartingAgain(t *testing.T) {
-	const total, reserve, fits = 100 << 20, 20 << 20, 768 << 10
+	const total, reserve, fits = 1000 << 16, 161 << 16, 768 << 10
 	withCache(t, 8<<20, func(t *testing.T, f *fixture) {
 		f.disk.RefuseHoles()
 		l := f.open()

@@ -18,8 +18,13 @@ func (f unlinkedFile) Space() (usable, total int64, err error) {
 		return cmp.Or(syscall.Fstat(fd, &before), syscall.Fstatfs(fd, &fs), syscall.Fstat(fd, &after))
 	})
 	taken := min(before.Blocks, after.Blocks) * statBlockBytes
-	size := fs.Blocks - fs.Bfree + fs.Bavail // without the blocks that are kept for root, as in the percentage of df
-	return taken + bytesOf(&fs, fs.Bavail), bytesOf(&fs, size), err
+	available, total := spaceOf(&fs)
+	return taken + available, total, err
+}
+
+// spaceOf measures a file system as the kubelet does: the blocks kept for root are part of the total, and are not available.
+func spaceOf(fs *syscall.Statfs_t) (available, total int64) {
+	return bytesOf(fs, fs.Bavail), bytesOf(fs, fs.Blocks)
 }
 
 // control calls the system with the file's descriptor, and again if a signal interrupts that.
