@@ -1,5 +1,5 @@
 # The scheduler's image: one static binary, which includes CA certificates and time zones, and any newer zone files.
-# It runs with a read-only root and no capabilities. Only the SQLite store writes a file.
+# It runs with a read-only root and no capabilities. Only the SQLite store and the payload cache write files.
 
 # Any image with Go and git will do, such as a copy in your own registry.
 ARG BUILDER_IMAGE=golang:1.26
@@ -31,8 +31,9 @@ LABEL org.opencontainers.image.title="delay-scheduler" \
 COPY --from=build /out/scheduler /usr/local/bin/scheduler
 COPY --from=build /out/zoneinfo /usr/share/zoneinfo
 
-# An empty directory: a volume that is mounted there takes over who owns it.
+# Empty directories: a volume that is mounted there takes over who owns it.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/delay-scheduler
+COPY --from=build --chown=65532:65532 /out/data /var/tmp
 
 # PATH is for `docker exec CONTAINER scheduler health`. The default address of HTTP is the
 # loopback, which nobody outside a container reaches.

@@ -101,6 +101,8 @@ services:
       - ./scheduler.yaml:/etc/delay-scheduler/scheduler.yaml:ro
       # The incident store and the payload cache. All other state is in Kafka.
       - incidents:/var/lib/delay-scheduler
+      # The payload cache, with the file of `scheduler config init`.
+      - cache:/var/tmp
     ports:
       - "127.0.0.1:${HTTP_PORT:-8080}:8080"
     # Must exceed shutdown.drain_timeout plus 10 s, or the process is killed while draining.
@@ -126,4 +128,5 @@ services:
 volumes:
   kafka-data:
   incidents:
+  cache:
   token:

@@ -40,7 +40,7 @@ config:
     # Raise `resources` along with these (docs/operate/memory.md).
     budget: 293MiB
     max_in_flight: 32MiB
-    # The chart mounts an emptyDir here. "" turns the payload cache off.
+    # The chart mounts an emptyDir here, unless this is in one of extraVolumeMounts. "" turns the payload cache off.
     cache_dir: /var/cache/delay-scheduler
   shutdown:
     drain_timeout: 20s

@@ -84,7 +84,8 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/delay-scheduler, readOnly: true}
             - {name: secret-http, mountPath: /run/secrets/http, readOnly: true}
-            - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
+            - {name: payload-cache, mountPath: "/var/tmp"}
+            - {name: payload-cache, mountPath: "/var/cache/delay-scheduler"}
       volumes:
         - name: config
           configMap:
@@ -93,4 +94,5 @@ spec:
           secret:
             secretName: "delay-scheduler-token"
             defaultMode: 0440
+        # For memory.cache_dir. Only memory.cache_size bounds it: the kubelet does not count an unlinked file.
         - {name: payload-cache, emptyDir: {}}

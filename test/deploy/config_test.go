@@ -30,6 +30,7 @@ type effective struct {
 	Memory struct {
 		Budget      string
 		MaxInFlight string `json:"max_in_flight"`
+		CacheDir    string `json:"cache_dir"`
 	}
 	Schedules struct{ Topics []string }
 	HTTP      struct {

@@ -33,7 +33,7 @@ func TestGoVersionOfDockerfileAndWorkflowMatchesGoMod(t *testing.T) {
 func TestImageHasOneBinaryAndNumericUser(t *testing.T) {
 	_, text, found := strings.Cut(file(t, "Dockerfile"), "\nFROM scratch\n")
 	require.True(t, found)
-	require.Len(t, regexp.MustCompile(`(?m)^(COPY|ADD) `).FindAllString(text, -1), 3, "the program, the zone files, and an empty directory for a volume")
+	require.Len(t, regexp.MustCompile(`(?m)^(COPY|ADD) `).FindAllString(text, -1), 4, "the program, the zone files, and two empty directories for volumes")
 	require.NotRegexp(t, `(?m)^(RUN|FROM) `, text)
 	require.NotEqual(t, "0", uid(t))
 	require.Contains(t, text, "\nCMD [\"run\", \"-c\", \"/etc/delay-scheduler/scheduler.yaml\"]")

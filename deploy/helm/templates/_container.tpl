@@ -76,7 +76,9 @@
     {{- end }}
     {{- end }}
     {{- if and (eq .role "scheduler") $v.cacheSize }}
+    {{- if not (include "delay-scheduler.cacheDir" $root) }}
     - {name: SCHEDULER_MEMORY_CACHE_DIR, value: /var/cache/delay-scheduler}
+    {{- end }}
     - {name: SCHEDULER_MEMORY_CACHE_SIZE, value: {{ $v.cacheSize }}B}
     {{- end }}
     {{- with $env }}
@@ -132,8 +134,8 @@
     {{- if .sqlite }}
     - {name: incidents, mountPath: /var/lib/delay-scheduler}
     {{- end }}
-    {{- if .cache }}
-    - {name: payload-cache, mountPath: /var/cache/delay-scheduler}
+    {{- range .cache }}
+    - {name: payload-cache, mountPath: {{ quote . }}}
     {{- end }}
     {{- with $v.extraVolumeMounts }}
     {{- toYaml . | nindent 4 }}

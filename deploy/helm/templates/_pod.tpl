@@ -17,9 +17,11 @@
 {{- $_ := set $secrets "http-read" $v.token.readSecret }}
 {{- end }}
 {{- if $postgres }}{{ $_ := set $secrets "incidents" $v.dlq.postgresSecret }}{{ end }}
-{{- $cacheDir := "/var/cache/delay-scheduler" }}
-{{- $cache := and (eq .role "scheduler") (or $v.cacheSize (eq (include "delay-scheduler.setting" (list $root "memory.cache_dir")) $cacheDir)) }}
-{{- range $v.extraVolumeMounts }}{{ if eq (clean .mountPath) $cacheDir }}{{ $cache = false }}{{ end }}{{ end }}
+{{- $mounts := list "/etc/delay-scheduler" }}
+{{- range $dir, $_ := $secrets }}{{ $mounts = append $mounts (printf "/run/secrets/%s" $dir) }}{{ end }}
+{{- range $v.extraVolumeMounts }}{{ $mounts = append $mounts .mountPath }}{{ end }}
+{{- $cache := list }}
+{{- if eq .role "scheduler" }}{{ $cache = include "delay-scheduler.cacheMounts" (list $root $mounts) | fromJsonArray }}{{ end }}
 {{- $container := dict "root" $root "role" .role "server" $server "console" (eq .name (include "delay-scheduler.consoleWorkload" $root)) "postgres" $postgres "sqlite" $sqlite "secrets" $secrets "cache" $cache -}}
 {{- $annotations := dict -}}
 {{- if eq .role "dlq" }}{{ $annotations = include "delay-scheduler.scrapeAnnotations" $root | fromYaml }}{{ end -}}
@@ -81,6 +83,7 @@ spec:
         defaultMode: 0440
     {{- end }}
     {{- if $cache }}
+    # For memory.cache_dir. Only memory.cache_size bounds it: the kubelet does not count an unlinked file.
     - {name: payload-cache, emptyDir: {}}
     {{- end }}
     {{- with $v.extraVolumes }}
