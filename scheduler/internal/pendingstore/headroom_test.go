@@ -67,3 +67,18 @@ func TestLanesShareTheSpareEntries(t *testing.T) {
 	m.addBacklogs("a", "b", "c")
 	require.Equal(t, alone/3, m.due.spareEntries())
 }
+
+// Those payloads leave in due order, which frees hardly a page until most are gone.
+func TestHeadroomIsKeptWhileSendingWaitsForTheReader(t *testing.T) {
+	m := newStrictModel(t)
+	m.SetSending(false)
+	for due := range int64(100) {
+		m.add("a", due, 10_000)
+		m.KeepHeadroom(true)
+	}
+	require.Positive(t, m.mem.headroom)
+
+	m.SetSending(true)
+	m.KeepHeadroom(false)
+	require.Zero(t, m.mem.headroom, "without the cache, smaller passes would read more")
+}

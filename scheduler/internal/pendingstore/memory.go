@@ -604,8 +604,8 @@ const (
 	cheapWasteDivisor = 4
 )
 
-// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is being sent, while several lanes have
-// a backlog, or while one passes through the payload cache. In the last case it takes up to the whole share while passes are cheap.
+// KeepHeadroom leaves a part of the budget unused while the reader lags and a backlog is sent or waits for it, while several lanes
+// have a backlog, or while one passes through the payload cache. In the last case it takes up to the whole share while passes are cheap.
 //
 // Reading, sending and refetching then all allocate at full speed, and payloads that are dropped out of log order leave the
 // allocator's pages partly used. With a full budget, the garbage collector cannot keep the process within its limit.
@@ -614,12 +614,12 @@ func (s *Store) KeepHeadroom(lagging bool) {
 	m := s.mem
 	step := m.account.Share() / headroomDivisor
 	var wanted int64
-	cached := s.cachesBacklog(lagging)
+	cached := s.cfg.Cache != nil && s.SendsOverdueInOrder()
 	m.cheapPasses = m.cheapPasses && cached
 	switch {
 	case m.cheapPasses:
 		wanted = max(m.shareBesideIndexes(), step)
-	case cached, lagging && s.sendsBacklog(), s.hasSeveralBacklogs():
+	case cached, lagging && s.waitsForReader(), lagging && s.sendsBacklog(), s.hasSeveralBacklogs():
 		wanted = step
 	}
 	more := min(wanted-m.headroom, step)
@@ -643,15 +643,8 @@ func (s *Store) ObservePass(read, restored int64) {
 	s.mem.cheapPasses = restored > 0 && read <= restored+restored/cheapWasteDivisor
 }
 
-// cachesBacklog reports whether overdue records are being read for due order, or are then taken from the payload cache. It holds
-// before the memory is full.
-func (s *Store) cachesBacklog(lagging bool) bool {
-	if s.cfg.Cache == nil || !s.cfg.DueOrder {
-		return false
-	}
-	waitsForReader := lagging && s.evictor.readOnly && s.HasDue()
-	return waitsForReader || s.SendsOverdueInOrder()
-}
+// waitsForReader reports whether overdue records are being read for due order. It holds before the memory is full.
+func (s *Store) waitsForReader() bool { return s.cfg.DueOrder && s.evictor.readOnly && s.HasDue() }
 
 // sendsBacklog reports whether many due records wait for targets that are not paused, limited or failing.
 func (s *Store) sendsBacklog() bool {
