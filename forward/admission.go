@@ -353,15 +353,14 @@ func (p *Port) submit(r reservation, entries []bucket.Entry, buffers *scratch) b
 	defer r.submitting.Add(-1)
 	n := len(entries)
 	records := make([]delivery, n)
-	b := builder{now: p.f.now().UnixMilli(), out: buffers.out[:0], space: delay.Space{
-		Headers: make([]delay.Header, 0, n*p.headers),
-		Values:  make([]byte, 0, n*(len(p.topic)+usualValues)),
-	}}
+	space := takeSpace(n, p.headers, len(p.topic)+usualValues)
+	b := builder{now: p.f.now().UnixMilli(), out: buffers.out[:0], space: space.empty}
 	b.partitioner = p.rules.PartitionerFor(r.lane.target)
 	for i := range entries {
 		s := &records[i]
 		s.entry = entries[i]
 		s.port = p
+		s.space = space
 		r.assign(s, buffers.sizes[i])
 		if r.toDLQ {
 			s.refusal = cmp.Or(r.refusal, entries[i].Message.Refusal(), unexplained)

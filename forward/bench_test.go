@@ -23,7 +23,7 @@ type instant struct {
 // Produce implements Producer.
 func (p *instant) Produce(_ string, records []delay.Outgoing) {
 	for i := range records {
-		p.acks = append(p.acks, kafkaio.Ack{Tag: records[i].Tag})
+		p.acks = append(p.acks, kafkaio.Ack{Tag: records[i].Tag, Released: true})
 	}
 }
 

@@ -294,6 +294,10 @@ func (f *Forwarder) acknowledged(acks []kafkaio.Ack, now int64) success {
 			continue
 		}
 		s.state = s.state.afterAck()
+		if acks[i].Released {
+			s.space.release()
+		}
+		s.space = nil
 		got.n++
 		got.bytes += s.bytes
 		got.epoch = max(got.epoch, s.epoch)
@@ -325,6 +329,7 @@ func (f *Forwarder) rejected(a kafkaio.Ack, at time.Duration) {
 	s.port.mu.Lock()
 	before := s.state
 	s.state = before.afterAck()
+	s.space = nil
 	s.port.mu.Unlock()
 	if before.hasAck() {
 		return

@@ -424,7 +424,8 @@ type delivery struct {
 	// Protected by Port.mu.
 	state      deliveryState
 	outcome    delay.Outcome
-	prev, next *delivery // links in the port's deliveryList
+	space      *headerSpace // has the record's headers; nil after its Ack
+	prev, next *delivery    // links in the port's deliveryList
 }
 
 // deliveryState says which of its two events a delivery has had: the producer's Ack, and the outcome for its port.
@@ -543,7 +544,7 @@ const (
 	// recordOverhead estimates the bytes that a record in flight needs beyond its payload: its delivery struct,
 	// up to usualHeaders headers, and its share of the producer's batch.
 	recordOverhead = 256
-	// headerOverhead is what each further header needs, even an empty one: a delay.Header and the producer's pointer to it.
+	// headerOverhead is what each further header needs, even an empty one: a delay.Header and its encoded lengths.
 	headerOverhead = 48 + 8
 )
 

@@ -64,6 +64,9 @@ type Ack struct {
 	Tag       any
 	Err       *Error
 	Uncertain bool
+	// Released means that the producer no longer reads the record, so that its memory may be reused. A record that was resent can be
+	// acknowledged while another connection still encodes it.
+	Released bool
 }
 
 // Sink receives acknowledgements. It is called from the producer's goroutines, must not block, and must

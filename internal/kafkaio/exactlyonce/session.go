@@ -367,7 +367,7 @@ func (s *session) failQueued(cause error) {
 
 // finish completes a Transact call: it reports the records' outcomes to the forwarder, then the result to the source partition.
 func (s *session) finish(c *call, result error) {
-	var rest kafkaio.Ack
+	rest := kafkaio.Ack{Released: !c.InUse}
 	switch {
 	case errors.Is(result, kafkaio.ErrInDoubt):
 		rest.Uncertain = true

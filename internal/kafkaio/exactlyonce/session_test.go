@@ -31,6 +31,7 @@ func TestRecordsAndOffsetsCommitTogether(t *testing.T) {
 		require.Equal(t, []kafkaio.Class{0, 0}, classes(got.acks))
 		require.EqualValues(t, 2, m.metric("produce_records_total", ""))
 		require.EqualValues(t, 1, m.metric("transactions_total", "committed"))
+		require.True(t, got.acks[0].Released || m.metric("produce_retries_total", "") > 0)
 		m.stop()
 
 		claim := w.start().awaitAssign(1)[0]

@@ -35,7 +35,11 @@ func (ak *acknowledger) complete(b *batch, err *kafkaio.Error, uncertain bool) {
 	if err == nil && ak.onWritten != nil {
 		ak.onWritten(b)
 	}
+	from := len(ak.queued)
 	ak.ack(b.records, err, uncertain)
+	for i := from; i < len(ak.queued); i++ {
+		ak.queued[i].Released = b.attempts == 0
+	}
 	ak.bytes -= b.bytes
 	if err == nil {
 		ak.metrics.records.Add(float64(len(b.records)))

@@ -42,6 +42,8 @@ type Call struct {
 	// Err is why the offset was rejected, or nil. kafkaio.ErrGone means that one broker reports the source topic as deleted.
 	// That broker's metadata may be stale, so the caller must confirm the deletion.
 	Err error
+	// InUse means that a connection of this or an earlier transaction may still read Records; see kafkaio.Ack.Released.
+	InUse bool
 }
 
 // Failed reports whether a record or the offset was refused.
@@ -197,6 +199,9 @@ func (p *Pool) write(ctx context.Context, s *slot, calls []*Call, offsets <-chan
 	if err != nil {
 		loop.inbox.post(func(time.Time) { loop.discardTxn(err) })
 		<-done
+	}
+	for _, c := range calls {
+		c.InUse = c.InUse || s.acks.anyInUse()
 	}
 	// Set Call.Refusals for the failed records, even if the transaction timed out. Otherwise the caller would retry those
 	// records, and they would abort every later transaction too.

@@ -94,7 +94,7 @@ func passingOver(t *testing.T) (l *eventLoop, next func(response) *request, acks
 func TestUnackedBatchIsResentToRecreatedTopic(t *testing.T) {
 	_, next, acks := passingOver(t)
 	next(taken("t", 1)) // the response to the second batch in doubt
-	require.Equal(t, []kafkaio.Ack{{Tag: numberedTag{"t", 0}}, {Tag: numberedTag{"t", 2}}}, acks.all())
+	require.Equal(t, []kafkaio.Ack{{Tag: numberedTag{"t", 0}, Released: true}, {Tag: numberedTag{"t", 2}, Released: true}}, acks.all())
 	require.Zero(t, next(taken("t", 2)).parts[0].seq)
 	require.Equal(t, map[kafkaio.Class]int{0: 3}, classes(acks.all()))
 }

@@ -56,6 +56,39 @@ func TestNoByteOfRefusedRequestIsWritten(t *testing.T) {
 	}
 }
 
+// stuckConn blocks the first produce request of any connection until gate is closed.
+type stuckConn struct {
+	net.Conn
+	requests *atomic.Int32
+	gate     chan struct{}
+}
+
+func (c stuckConn) Write(request []byte) (int, error) {
+	if isProduce(request) && c.requests.Add(1) == 1 {
+		<-c.gate
+	}
+	return c.Conn.Write(request)
+}
+
+func TestResentRecordIsNotReleasedWhileAnotherConnectionHasIt(t *testing.T) {
+	t.Parallel()
+	c := testkafka.Fake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
+	var requests atomic.Int32
+	gate := make(chan struct{})
+	defer close(gate)
+	p, acks := testProducer(t, c, func(o *Options) {
+		o.Dialer = testkafka.DialFunc(func(network, address string) (net.Conn, error) {
+			conn, err := net.Dial(network, address)
+			return stuckConn{conn, &requests, gate}, err
+		})
+	})
+	produceNumbered(p, "orders", 0, 1, 1)
+	require.Eventually(t, func() bool { return requests.Load() > 0 }, testkafka.Timeout, time.Millisecond)
+	testkafka.MoveLeader(t, c, "orders")
+	require.Nil(t, p.Resolve(t.Context(), "orders")) // The producer learns of the new leader.
+	require.Equal(t, []kafkaio.Ack{{Tag: numberedTag{"orders", 0}}}, acks.wait(t, 1))
+}
+
 // tearingConn breaks in the middle of every second produce request.
 type tearingConn struct {
 	net.Conn
