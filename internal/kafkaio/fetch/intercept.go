@@ -5,7 +5,6 @@ import (
 	"io"
 	"math/bits"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -21,6 +20,8 @@ const (
 	minInterceptVersion, maxInterceptVersion = 4, 11
 	// frameHeader is the size of a response's length and correlation id.
 	frameHeader = 8
+	// The buffer of a response above maxRoundedBody has no spare capacity, which would be too much memory.
+	maxRoundedBody = 8 << 20
 )
 
 // interceptor removes the records from fetch responses before sarama reads them, because sarama
@@ -49,7 +50,8 @@ func (k *responseBuffer) release() {
 	if k == nil || k.refs.Add(-1) != 0 {
 		return
 	}
-	bodyPool(int64(len(k.body))).Put(new(k.body))
+	pool, _ := bodyClass(len(k.body))
+	pool.Put(new(k.body))
 	if k.released != nil {
 		k.released()
 	}
@@ -58,15 +60,22 @@ func (k *responseBuffer) release() {
 // bodyPools has the released buffers of all connections, so that their memory does not grow with the number of brokers.
 var bodyPools [32]sync.Pool
 
-// bodyPool returns the pool for responses of a size, within a factor of two.
-func bodyPool(size int64) *sync.Pool { return &bodyPools[bits.Len64(uint64(size))] }
+// bodyClass returns the pool for a response, and the size of that pool's buffers. That is a sixteenth above a power of two,
+// because a full response is a little above its limit.
+func bodyClass(size int) (pool *sync.Pool, capacity int) {
+	class := bits.Len(uint(size - size/17))
+	return &bodyPools[class], max(1<<class+1<<class/16, size)
+}
 
-func newBody(size int64) []byte {
-	var body []byte
-	if spare, ok := bodyPool(size).Get().(*[]byte); ok && int64(cap(*spare)) >= size {
-		body = *spare
+func newBody(size int) []byte {
+	pool, capacity := bodyClass(size)
+	if spare, ok := pool.Get().(*[]byte); ok && cap(*spare) >= size {
+		return (*spare)[:size]
 	}
-	return slices.Grow(body[:0], int(size))[:size] // Full responses differ by a few bytes, so keep the allocator's rounding.
+	if size > maxRoundedBody {
+		capacity = size
+	}
+	return make([]byte, size, capacity)
 }
 
 // inspectRequest notes the version and correlation id of an outgoing fetch request. It relies on sarama
@@ -136,7 +145,7 @@ func (t *interceptor) readFetch(conn io.Reader, version int16, correlationID uin
 	if binary.BigEndian.Uint32(head[4:]) != correlationID || size < 0 || size > int64(sarama.MaxResponseSize) {
 		return head, nil, nil
 	}
-	body := newBody(size)
+	body := newBody(int(size))
 	if _, err := io.ReadFull(conn, body); err != nil {
 		return nil, nil, err
 	}
