@@ -84,12 +84,17 @@ func (b *bench) initBurst(ctx context.Context, exactlyOnce bool) {
 	kind.exactlyOnce = exactlyOnce
 	kind.partitions = b.o.input.partitions
 	s := b.withHalfLead().inFewPairs(ctx)
+	name := "init-burst-"
+	if exactlyOnce {
+		name = "init-exactly-once-"
+	}
 	measure := func(b *bench, run string) burstRun {
-		b.say("init-burst-%s", run)
+		run = name + run
+		b.say("%s", run)
 		return withEnoughLead(b, b.o.lead, func(lead time.Duration) burstRun {
 			f := b.inputFixture(ctx)
 			defer f.close()
-			r := b.forwardBurst(ctx, f, "init-burst-"+run, kind, lead)
+			r := b.forwardBurst(ctx, f, run, kind, lead)
 			if b == s[1] {
 				r.own = b.copy(ctx, f.source, f.topic(ctx, "copy"), openOwn)
 			}

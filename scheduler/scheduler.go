@@ -590,20 +590,10 @@ type cacheSource struct {
 	from   kafkaio.Recaller
 }
 
-// cacheDueOf returns a function that parses pending records, for one goroutine. Its due times only sort the cache, so one that
-// differs from the loop's causes only misses.
-func cacheDueOf(topic string, source Source) func(*delay.Record) (due int64, ok bool) {
-	parser := delay.NewParser(topic, source.Rules)
-	parser.StrictFrom(math.MaxInt64) // The loop has accepted these records.
-	return func(rec *delay.Record) (int64, bool) {
-		req, ref := source.JudgePending(parser, rec)
-		return req.Due, ref == nil
-	}
-}
-
-// read implements diskcache.Source.
+// read implements diskcache.Source. Its due times only sort the cache, so one that differs from the loop's causes only misses.
 func (c cacheSource) read(ctx context.Context, offsets []int64, recordBytes int64, each func(*delay.Record, int64) bool) error {
-	dueOf := cacheDueOf(c.claim.Topic, c.source)
+	parser := delay.NewParser(c.claim.Topic, c.source.Rules)
+	parser.StrictFrom(math.MaxInt64) // The loop has accepted these records.
 	log := cursor{stream: c.from.Recall(c.claim.Topic, c.claim.Partition, c.claim.TopicID, ranges(offsets, nil, recordBytes))}
 	defer log.close()
 	for {
@@ -620,8 +610,8 @@ func (c cacheSource) read(ctx context.Context, offsets []int64, recordBytes int6
 		}
 		for i := range log.unread {
 			rec := &log.unread[i]
-			due, ok := dueOf(rec)
-			if ok && !each(rec, due) {
+			req, ref := c.source.JudgePending(parser, rec)
+			if ref == nil && !each(rec, req.Due) {
 				return nil
 			}
 		}

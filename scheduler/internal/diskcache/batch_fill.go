@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/bucket"
 	"delay-scheduler/delay"
 )
 
@@ -16,34 +17,33 @@ const (
 	minBatchPages = 4
 )
 
-// FillFromBatch fills the sections that lie within a batch, which saves their second read. Call it after Add has seen the batch.
-// It keeps no record. It blocks for up to copyTimeout, so that the reader does not outrun the disk. dueOf is false for a record
-// that has no due time.
-func (p *Partition) FillFromBatch(records []delay.Record, dueOf func(*delay.Record) (due int64, ok bool)) {
-	if len(records) == 0 {
+// NoteBatch makes Add note the keys of the next batch, which has n records, for FillFromBatch. With 0, it notes none.
+func (p *Partition) NoteBatch(n int) {
+	if p != nil {
+		p.noted = make([]bucket.Key, 0, n)
+	}
+}
+
+// FillFromBatch fills the sections that lie within the noted batch, which saves their second read. It keeps no record. It blocks
+// for up to copyTimeout, so that the reader does not outrun the disk.
+func (p *Partition) FillFromBatch(records []delay.Record) {
+	if len(p.noted) == 0 {
 		return
 	}
-	if p.endsWithBatch(records[0].Offset) {
+	first := p.noted[0].Offset
+	if p.endsWithBatch(first) {
 		p.endSection()
 	}
 	c := p.cache
 	deadline := time.Now().Add(copyTimeout)
-	for _, s := range p.beginCopies(records[0].Offset) {
+	for _, s := range p.beginCopies(first) {
 		if !c.takeCopier(deadline) {
 			p.leaveToFiller(s)
 			continue
 		}
 		b := builders.Get().(*builder)
 		b.reset()
-		for i := range records {
-			rec := &records[i]
-			if !s.pending.has(rec.Offset) { // No fill can change the set before this one.
-				continue
-			}
-			if due, ok := dueOf(rec); ok {
-				b.add(s, rec, due)
-			}
-		}
+		b.addNoted(s, p.noted, records)
 		c.wg.Go(func() {
 			if !c.store(s, b) {
 				p.leaveToFiller(s)
@@ -51,6 +51,19 @@ func (p *Partition) FillFromBatch(records []delay.Record, dueOf func(*delay.Reco
 			builders.Put(b)
 			<-c.copying
 		})
+	}
+}
+
+// addNoted adds the section's records among those of a batch. The keys are those of some of the records, in the same order.
+func (b *builder) addNoted(s *section, keys []bucket.Key, records []delay.Record) {
+	for i := 0; i < len(records) && len(keys) > 0; i++ {
+		if records[i].Offset != keys[0].Offset {
+			continue
+		}
+		if s.pending.has(keys[0].Offset) { // No other fill can change the set meanwhile.
+			b.add(s, &records[i], keys[0].Due)
+		}
+		keys = keys[1:]
 	}
 }
 

@@ -20,7 +20,7 @@ func (l *fakeLog) endBatch(first int64) {
 		rec.Key = bytes.Clone(rec.Key)
 		lent = append(lent, rec)
 	}
-	l.FillFromBatch(lent, func(rec *delay.Record) (int64, bool) { return rec.Timestamp, true })
+	l.FillFromBatch(lent)
 	for _, rec := range lent {
 		clear(rec.Key)
 	}

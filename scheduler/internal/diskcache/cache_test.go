@@ -92,6 +92,7 @@ func (l *fakeLog) record(at int64) *delay.Record {
 const secret = "card"
 
 func (l *fakeLog) produce(n, size int, due func(i int) int64) {
+	l.NoteBatch(n)
 	for i := range n {
 		rec := &delay.Record{Offset: l.next, Timestamp: due(i), Key: fmt.Append(nil, secret, l.f.r.Uint64()), Value: make([]byte, size)}
 		l.next++

@@ -30,6 +30,8 @@ type Partition struct {
 	unrequested  int64 // the latest due time in the sections for which no fill has been requested
 	growingBelow int64 // the offset after the last one in growing
 
+	noted []bucket.Key // the records of the current batch; see NoteBatch
+
 	// Cache.mu guards these. Only the loop changes the slice.
 	sections   []*section         // in offset order
 	inQueue    bool               // the partition is in Cache.queue, or is being filled
@@ -54,6 +56,7 @@ func (p *Partition) Reset() {
 		return
 	}
 	p.growing = nil
+	p.noted = nil
 	p.order = dueOrder{}
 	p.sectionsEnd = 0
 	p.cache.mu.Lock()
@@ -102,6 +105,9 @@ func (p *Partition) Add(rec *delay.Record, due int64) {
 		p.growing = &section{pending: offsetSet{from: rec.Offset}}
 	}
 	s := p.growing
+	if len(p.noted) < cap(p.noted) {
+		p.noted = append(p.noted, bucket.Key{Due: due, Offset: rec.Offset})
+	}
 	s.pending.add(rec.Offset)
 	s.lastDue = max(s.lastDue, due)
 	s.records++
