@@ -48,6 +48,7 @@ type stream struct {
 
 	poll         pollMode
 	bytes        int32
+	expands      bool // the last response took several pages, so more such responses at once would take too much memory
 	lastDelivery time.Time
 	lastResponse time.Time
 	failure      failure
@@ -158,7 +159,7 @@ func (s *stream) detach() {
 func (s *stream) fetch(ctx context.Context) (result, bool) {
 	w := s.request
 	w.poll = s.poll
-	w.bulk = s.bulk.Load()
+	w.bulk = s.bulk.Load() && !s.expands
 	w.from = s.next
 	w.bytes = s.requestBytes()
 	if s.validation.needed {
@@ -230,6 +231,7 @@ func (s *stream) handleData(ctx context.Context, part *partitionData) {
 	defer s.releaseData()
 	buf := s.fetcher.buffers.get()
 	p := s.decodeNext(buf, part)
+	s.expands = p.more
 	s.watchTransactions(ctx, part)
 	switch {
 	case p.next == s.next && p.err != nil:
