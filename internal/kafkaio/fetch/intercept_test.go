@@ -76,15 +76,21 @@ func TestReleasedResponseBufferIsReused(t *testing.T) {
 		require.NoError(t, err)
 		return buffer
 	}
-	first := read()
-	for range 3 {
+	// A sync.Pool may drop any buffer, and under the race detector it drops a quarter of them. So not every round reuses one.
+	reuses := 0
+	for range 100 {
+		first := read()
+		for range 3 {
+			first.release()
+		}
+		require.NotSame(t, &first.body[0], &read().body[0], "one part of the first is in use")
 		first.release()
+		if &first.body[0] == &read().body[0] {
+			reuses++
+			require.NotSame(t, &first.body[0], &read().body[0], "it is in use again")
+		}
 	}
-	second := read()
-	require.NotSame(t, &first.body[0], &second.body[0], "one part of the first is in use")
-	first.release()
-	require.Same(t, &first.body[0], &read().body[0])
-	require.NotSame(t, &first.body[0], &read().body[0], "it is in use again")
+	require.Positive(t, reuses)
 }
 
 // FuzzInterceptor checks that, for arbitrary input, the interceptor passes on a complete response that is no

@@ -116,11 +116,11 @@ func TestBulkStreamUsesTheMemoryOfRefetches(t *testing.T) {
 		f.quickLimit.expiry = time.Hour
 		f.refetchLimit.expiry = time.Hour
 		s := f.Open(topic, 0, 0).(kafkaio.BulkStream)
-		// read returns a batch that was fetched after its call.
+		// read returns a batch that was fetched after its call. It skips one that waited for copyAfter, which holds no response.
 		read := func() (batch kafkaio.Batch) {
 			for range 3 {
 				batch.GiveBack()
-				batch = batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return len(b.Records) > 0 })
+				batch = batchUntil(t, s, nil, func(b kafkaio.Batch) bool { return len(b.Records) > 0 && b.Release != nil })
 			}
 			return batch
 		}
