@@ -195,6 +195,9 @@ func (d *storeOperations) Replay(ctx context.Context, r Request, watch func(Repl
 	if r.Max == 0 {
 		r.Deleted = nil // They take no other record's place, so let the replay note on each that it is lost.
 	}
+	if err := d.fillLimit(ctx, &r, p.Candidates()); err != nil {
+		return Replay{}, err
+	}
 	if r.Checkpoints, err = d.replayer.readCheckpoints(ctx, p.Topics); err != nil {
 		return Replay{}, err
 	}

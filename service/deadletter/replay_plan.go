@@ -11,14 +11,18 @@ import (
 	"delay-scheduler/delay"
 )
 
-// Plan is the result of a dry run: the number of dead letters that a replay would send, and where to.
+// Plan is the result of a dry run: the number of dead letters that a replay would select and send, and where to.
 type Plan struct {
-	Total   int64   `json:"total"`
+	Total int64 `json:"total"`
+	// Topics and Classes count all matches, also those beyond Request.Max. Targets counts what is sent, and what has no target.
 	Topics  []Tally `json:"topics"`
 	Classes []Tally `json:"classes"`
 	Targets []Tally `json:"targets"`
-	// StaleCounts is the part of Total that is known to be skipped. Warnings says if some records were not read.
+	// StaleCounts and Unroutable, which have no target, are the parts of Total that are known to be skipped.
 	StaleCounts
+	Unroutable int64 `json:"unroutable,omitempty"`
+	// AtMost is set if more may be skipped, as when some records were not read.
+	AtMost bool `json:"at_most,omitempty"`
 	// Limited counts the incidents that are left out because they were replayed too often (see Request.Force). Taken
 	// counts the incidents that are left out because they are already replayed, resolved or discarded (see Request.Again).
 	Limited int64 `json:"limited"`
@@ -36,6 +40,17 @@ type Plan struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Differences lists what Request.Edit changes.
 	Differences []Difference `json:"differences,omitempty"`
+}
+
+// Sending returns how many dead letters the replay would send.
+func (p *Plan) Sending() int64 { return p.Total - p.Unsent() - p.Unroutable }
+
+// Candidates returns what Total would be without Request.Max.
+func (p *Plan) Candidates() (n int64) {
+	for _, t := range p.Topics {
+		n += t.Count
+	}
+	return n
 }
 
 // Places identifies the topics that a replay must not send to, or only slowly.
@@ -59,6 +74,8 @@ const unknownTarget = "(none: original topic unknown)"
 // delay.Route.Doubt).
 const doubtfulTarget = "(none: target uncertain)"
 
+func isNoTarget(t Tally) bool { return t.Name == unknownTarget || t.Name == doubtfulTarget }
+
 const maxWarnings = 20
 
 func (o *Options) plan(ctx context.Context, c Cluster, r Request, bundles []Bundle) (Plan, error) {
@@ -81,7 +98,7 @@ func (p *Plan) warnOfTransactions(ctx context.Context, c Cluster) error {
 		return nil
 	}
 	for _, t := range p.Targets {
-		if t.Name == unknownTarget || t.Name == doubtfulTarget {
+		if isNoTarget(t) {
 			continue
 		}
 		why, err := c.Transactional(ctx, t.Name)
@@ -126,6 +143,9 @@ func planOf(l Layouts, r Request, bundles []Bundle) Plan {
 			warnings["stored without their routing headers: target-topic and conflicting headers are applied when sending, and not shown in this plan"] += b.Count
 		}
 		targets[to] += b.Count
+		if why != "" {
+			p.Unroutable += b.Count
+		}
 	}
 	p.Topics = talliesOf(topics)
 	p.Classes = talliesOf(classes)
@@ -134,7 +154,7 @@ func planOf(l Layouts, r Request, bundles []Bundle) Plan {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%d %s", w.Count, w.Name))
 	}
 	if r.Max > 0 {
-		p.Total = min(p.Total, r.Max)
+		p.Total = min(p.Total, r.Max+p.Unroutable)
 	}
 	return p
 }
@@ -153,7 +173,7 @@ func talliesOf(counts map[string]int64) []Tally {
 func (p Places) problems(ctx context.Context, topics Topics, r Request, plan Plan) ([]string, error) {
 	var problems, names []string
 	for _, t := range plan.Targets {
-		if t.Name == unknownTarget || t.Name == doubtfulTarget {
+		if isNoTarget(t) {
 			continue
 		}
 		if why := p.refuses(t.Name, r, plan); why != "" {

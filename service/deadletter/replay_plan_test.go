@@ -42,13 +42,13 @@ func TestReplayPreviewCountsSelectedAndExcludedIncidents(t *testing.T) {
 	}
 	p := planOf(nil, Request{}, bundles)
 	require.Equal(t, Plan{
-		Total: 13, Taken: 2, Limited: 3,
+		Total: 13, Taken: 2, Limited: 3, Unroutable: 1,
 		Topics:  []Tally{{"pay-dlq", 12}, {"old-dlq", 1}},
 		Classes: []Tally{{"B", 8}, {"A", 5}},
 		Targets: []Tally{{"pay", 12}, {unknownTarget, 1}},
 	}, p)
 	require.Equal(t, int64(18), planOf(nil, Request{Again: true, Force: true}, bundles).Total)
-	require.Equal(t, int64(4), planOf(nil, Request{Max: 4}, bundles).Total)
+	require.Equal(t, int64(4), new(planOf(nil, Request{Max: 4}, bundles)).Sending())
 }
 
 type facts map[string]TopicFacts

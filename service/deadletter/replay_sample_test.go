@@ -26,7 +26,8 @@ func (w *replayEnv) sampledWarnings(t *testing.T, r Request, total int64) []stri
 		v.add(new(NewIncident(Log{Topic: "a-dlq"}, &rec)), nil, thisReplay)
 	}
 	v.partial = total > int64(len(v.letters))
-	v.readSample(t.Context(), w.brokers.as(&fakeProcess{}), total)
+	v.readSample(t.Context(), w.brokers.as(&fakeProcess{}))
+	v.countSkipped(&Plan{Topics: []Tally{{"a-dlq", total}}})
 	return v.warnings()
 }
 

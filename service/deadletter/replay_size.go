@@ -66,7 +66,7 @@ func (v *review) markLarge(ctx context.Context, c *Cluster) {
 		if l.timing == notSent {
 			continue
 		}
-		limit, err := limits.of(ctx, c, l.id.shared.Value().to)
+		limit, err := limits.of(ctx, c, l.target())
 		if err != nil {
 			return // Only warnings depend on it.
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"delay-scheduler/delay"
@@ -20,9 +21,12 @@ const (
 	staleNamed
 	// tenantPaused is skipped and counted like the stale kinds, but also with Request.Stale.
 	tenantPaused
+	// noTarget and recordGone are always skipped, and are not in StaleCounts.
+	noTarget
+	recordGone
 )
 
-// staleNotes has the Skip.Why of each Staleness.
+// staleNotes has the Skip.Why of each Staleness in StaleCounts.
 var staleNotes = map[Staleness]string{
 	staleExpired: "it has expired: discard it, or send it with scheduler dlq replay --stale",
 	staleNamed:   "it has a name, and may have been cancelled or replaced since (see scheduler history): discard it, or send it with scheduler dlq replay --stale",
@@ -75,6 +79,24 @@ func (t Target) staleness(rec *delay.Record, now time.Time) (_ Staleness, until 
 	return staleNamed, until
 }
 
+// outcome predicts where a replay sends a dead letter, and why it skips it if it does.
+func (o *Options) outcome(r *Request, rec *delay.Record, paused TenantFilter) (to string, skip Staleness) {
+	var letter delay.Envelope
+	letter.Take(rec)
+	origin, group := letter.Home()
+	to, why := r.To.destination(o.Layouts, origin, group, letter.Route())
+	stale, _ := r.To.staleness(rec, o.Now())
+	switch {
+	case why != "":
+		return to, noTarget
+	case stale != 0 && !r.Stale:
+		return to, stale
+	case paused != nil && paused(to, rec.Headers):
+		return to, tenantPaused
+	}
+	return to, 0
+}
+
 func staleSkip(at delay.Position, kind Staleness) Skip {
 	return Skip{Position: at, Why: staleNotes[kind], Stale: kind}
 }
@@ -119,33 +141,38 @@ func (d *storeOperations) selectStale(ctx context.Context, r *Request) error {
 	if err != nil {
 		return err
 	}
-	r.Filter.Matches = map[Log][]int64{}
-	for log, offsets := range candidates {
-		if r.Filter.Matches[log], err = d.staleAmong(ctx, r.To, log, offsets); err != nil {
-			return fmt.Errorf("search %s/%d for stale dead letters: %w", log.Topic, log.Partition, brokerError{err})
-		}
-	}
-	return nil
+	r.Filter.Matches, err = d.readWhere(ctx, candidates, func(rec *delay.Record, _ bool) bool {
+		kind, _ := r.To.staleness(rec, d.opts.Now())
+		return kind != 0
+	})
+	return err
 }
 
-func (d *storeOperations) staleAmong(ctx context.Context, to Target, log Log, offsets []int64) (stale []int64, err error) {
-	recreated, err := d.cluster.recreated(ctx, log)
-	if err != nil || recreated {
-		return nil, err
-	}
-	r := d.cluster.refetcher(log, showTimeout)
-	r.Missing = func(int64, string) {}
-	originals := d.replayer.originals(log.Topic, showTimeout)
-	r.Found = func(ctx context.Context, rec *delay.Record) error {
-		rec, _, err := originals.restore(ctx, rec)
-		if kind, _ := to.staleness(rec, d.opts.Now()); kind != 0 {
-			stale = append(stale, rec.Offset)
+// readWhere reads dead letters, and returns the ascending offsets of those that Kafka still has and that match. whole is false for
+// a dead letter whose payload cannot be restored.
+func (d *storeOperations) readWhere(ctx context.Context, candidates map[Log][]int64, matches func(rec *delay.Record, whole bool) bool) (map[Log][]int64, error) {
+	found := map[Log][]int64{}
+	for log, offsets := range candidates {
+		r := d.cluster.refetcher(log, showTimeout)
+		r.Missing = func(int64, string) {}
+		originals := d.replayer.originals(log.Topic, showTimeout)
+		r.Found = func(ctx context.Context, rec *delay.Record) error {
+			rec, incomplete, err := originals.restore(ctx, rec)
+			if matches(rec, incomplete == "") {
+				found[log] = append(found[log], rec.Offset)
+			}
+			return err
 		}
-		return err
+		recreated, err := d.cluster.recreated(ctx, log)
+		if err == nil && !recreated {
+			slices.Sort(offsets)
+			err = r.Read(ctx, offsets, false)
+		}
+		if errors.Is(err, refetch.ErrRecreated) {
+			delete(found, log)
+		} else if err != nil {
+			return nil, fmt.Errorf("read dead letters from %s/%d: %w", log.Topic, log.Partition, brokerError{err})
+		}
 	}
-	err = r.Read(ctx, offsets, false)
-	if errors.Is(err, refetch.ErrRecreated) {
-		return nil, nil
-	}
-	return stale, err
+	return found, nil
 }

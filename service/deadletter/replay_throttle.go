@@ -71,7 +71,7 @@ func (p *Plan) addControls(ctx context.Context, c Controls) error {
 	}
 	var warnings []string
 	for _, t := range p.Targets {
-		if t.Name == unknownTarget || t.Name == doubtfulTarget {
+		if isNoTarget(t) {
 			continue
 		}
 		if why := rules.Paused(t.Name); why != "" {

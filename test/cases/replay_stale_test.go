@@ -71,3 +71,31 @@ func TestPlainReplaySkipsStaleRecordsAndStaleSendsOnlyThose(t *testing.T) {
 		})
 	}
 }
+
+func TestSkippedRecordsNeitherFillTheLimitNorCountAsSent(t *testing.T) {
+	t.Parallel()
+	d := newDLQCLI(t)
+	d.create("pay", "pay-dlq")
+	letters := []*kgo.Record{{Topic: d.topic("pay-dlq"), Value: []byte("without a target"), Headers: []kgo.RecordHeader{
+		text("original-topic", d.topic("pay")), text("kafka_dlt-original-topic", "another"),
+	}}}
+	for n := range 7 {
+		letter := d.paymentLetter(n, n)
+		if n < 4 {
+			letter.Headers = append(letter.Headers, text("dlq-expires-at", millis(time.Now().Add(-time.Minute))))
+		}
+		letters = append(letters, letter)
+	}
+	d.produce(letters...)
+	d.filled(len(letters))
+
+	for _, mode := range [][]string{{"--scan", "--again"}, nil} {
+		flags := append(mode, "--limit", "2")
+		plan, err := d.command(append([]string{"replay", d.topic("pay-dlq"), "--dry-run"}, flags...)...).Output()
+		require.NoError(t, err)
+		require.Regexp(t, `(?s)To replay: 2 of 8 dead letters.*TO +2 +25 % +`+d.topic("pay")+`\n.*To skip: 4 expired`, string(plan))
+		done := d.replayPayments(flags...)
+		require.Equal(t, []int64{2, 5, 4, 2}, []int64{done.Sent, done.Skipped, done.Expired, done.Request.Max})
+	}
+	require.Equal(t, []string{"4", "5", "4", "5"}, d.committedValues("pay", 4))
+}

@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,8 +77,8 @@ Destination (--to):
   TOPIC             any other topic, for example one for manual review
 
 Records already replayed, resolved or discarded are excluded unless you pass --again. Records that
-reached dead_letters.replay_limit are excluded unless you pass --force. Except with --scan, --limit
-takes last what an earlier replay skipped, and omits what Kafka has deleted.
+reached dead_letters.replay_limit are excluded unless you pass --force. Skipped records do not count
+towards --limit, except those that --precheck or the target rejects. A later replay takes these last.
 
 ` + filterHelp + `
 
@@ -124,7 +125,7 @@ func (f *replayFlags) add(c *cobra.Command, open Opener) {
 	fs.StringVar(&f.to, "to", "", "destination: original, redelivery:GROUP, retry or a topic; see above")
 	fs.StringVar(&f.delay, "delay", "", "with --to retry: delay before the next attempt, such as 10m")
 	fs.Var((*notation.RateFlag)(&f.rate), "rate", "records per second, or a rate such as 30/m; 0 is unlimited")
-	command.LimitFlag(c, &f.limit, 0, "maximum number to replay, oldest first")
+	command.LimitFlag(c, &f.limit, 0, "maximum number to send, oldest first")
 	command.Alias(c, "limit", "max")
 	fs.BoolVar(&f.again, "again", false, "include records already replayed, resolved or discarded; with --resume, accept duplicates")
 	fs.BoolVar(&f.force, "force", false, "include records that reached the replay limit")
@@ -332,20 +333,23 @@ func (f *replayFlags) confirm(ctx context.Context, c *cobra.Command, backend dea
 	if f.yes {
 		return true, nil
 	}
-	sending := plan.Total - plan.Unsent()
+	sending := plan.Sending()
 	if sending == 0 {
 		return false, f.reportAllStale(c, r, plan)
 	}
 	fmt.Fprintln(view)
-	ask := func() error {
-		return command.Confirm(c, fmt.Sprintf("Replay %s?", terminal.Count(int(sending), "dead letter")))
+	amount := terminal.Count(int(sending), "dead letter")
+	if plan.AtMost {
+		amount = "at most " + amount
 	}
+	ask := func() error { return command.Confirm(c, "Replay "+amount+"?") }
 	// Replay no more than the user confirms, even if more records are dead-lettered meanwhile.
 	if f.backend.o.Scan {
-		r.Max = sending // Stale records do not count towards a scan's limit.
+		r.Max = sending
 		return true, ask()
 	}
-	r.Max = plan.Total
+	// A limit of sending would make the replay read all records twice, and not report the skipped ones after the last that it sends.
+	r.Max = min(cmp.Or(r.Max, plan.Total), plan.Total)
 	return true, excludeArrivals(ctx, backend, &r.Filter, ask)
 }
 

@@ -24,11 +24,15 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 	if p.Total == 0 {
 		fmt.Fprintf(w, "There is nothing to replay: looked for %s.\n", selection)
 	} else {
-		// p.Total is capped by --limit, so sum the per-target counts to get the number of all matching dead letters.
-		total := max(p.Total, sumOf(p.Targets))
-		what := terminal.Count(int(p.Total), "dead letter")
-		if total > p.Total {
-			what = fmt.Sprintf("the first %d of %d dead letters", p.Total, total)
+		total := p.Candidates()
+		what := terminal.Count(int(total), "dead letter")
+		if p.Sending() < total {
+			what = fmt.Sprintf("%d of %s", p.Sending(), what)
+		}
+		if p.AtMost {
+			what = "at most " + what
+		} else if p.Total < total && p.Sending() == p.Total {
+			what = "the first " + what
 		}
 		fmt.Fprintf(w, "To replay: %s (%s)\n\n", what, selection)
 		if err := printCounts(w, []breakdown{{"to", p.Targets}, {"from", p.Topics}, {"class", p.Classes}}, total); err != nil {
@@ -40,7 +44,7 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 		notes = append(notes, warning+".")
 	}
 	notes = append(notes, staleNotes("To skip", p.StaleCounts)...)
-	if sending := p.Total - p.Unsent(); r.Rate > 0 && sending > 0 {
+	if sending := p.Sending(); r.Rate > 0 && sending > 0 {
 		notes = append(notes, fmt.Sprintf("At %s that takes %s.", terminal.Rate(r.Rate), terminal.Duration(time.Duration(float64(sending)/r.Rate*float64(time.Second)))))
 	}
 	if p.Taken > 0 {
@@ -95,13 +99,6 @@ func incomplete(r *deadletter.Replay) error {
 		return command.ErrReported
 	}
 	return nil
-}
-
-func sumOf(tallies []deadletter.Tally) (n int64) {
-	for _, t := range tallies {
-		n += t.Count
-	}
-	return n
 }
 
 func planError(p *deadletter.Plan) error {

@@ -197,8 +197,10 @@ func (f *editForm) replay(ctx context.Context, r *request, request deadletter.Re
 		f.Problem = "this dead letter is already replayed, resolved or discarded. Reopen it to replay it"
 	case len(plan.Problems) > 0:
 		f.Problem = strings.Join(plan.Problems, "; ")
-	case !delay.ValidTopic(plan.Targets[0].Name):
+	case plan.Unroutable > 0:
 		f.Problem = "the record has no known target. Name a topic below"
+	case plan.Paused > 0:
+		f.Problem = "the record's tenant is paused. Resume it under Targets"
 	case send:
 		f.Plan = &plan
 		if again {

@@ -30,16 +30,15 @@ type replayPreview struct {
 	// seenLimits is the value of WarnedLimits that the preview had.
 	seenLimits string
 
-	To         string
-	Force      bool
-	Stale      bool
-	Max, Rate  string // the record limit and the rate, as the operator typed them
-	Errors     map[string]string
-	Plan       deadletter.Plan
-	Targets    []deadletter.Tally
-	Send       int64 // how many of the selected dead letters have a target topic
-	Unroutable int64
-	Groups     []deadletter.GroupTrend
+	To        string
+	Force     bool
+	Stale     bool
+	Max, Rate string // the record limit and the rate, as the operator typed them
+	Errors    map[string]string
+	Plan      deadletter.Plan
+	Targets   []deadletter.Tally
+	Send      int64
+	Groups    []deadletter.GroupTrend
 	// WarnedLimits has Max and Rate if they add warnings to the plan.
 	WarnedLimits string
 }
@@ -89,18 +88,9 @@ func (v *replayPreview) plan(ctx context.Context, r *request) (err error) {
 	if v.Plan, err = r.backend.Plan(ctx, v.request()); err != nil {
 		return err
 	}
-	v.Send = 0
-	v.Targets = nil
-	for _, t := range v.Plan.Targets {
-		// Leave out records with no known target topic, unless the operator chose a target. For such records, t.Name holds an
-		// explanation instead of a topic name.
-		if delay.ValidTopic(t.Name) || v.To != "" {
-			v.Send += t.Count
-			v.Targets = append(v.Targets, t)
-		}
-	}
-	v.Unroutable = v.Plan.Total - v.Send
-	v.Send -= v.Plan.Unsent()
+	v.Send = v.Plan.Sending()
+	// For records with no known target, the name is an explanation. One that the operator typed is shown even if it is invalid.
+	v.Targets = slices.DeleteFunc(v.Plan.Targets, func(t deadletter.Tally) bool { return !delay.ValidTopic(t.Name) && v.To == "" })
 	return v.planLimits(ctx, r)
 }
 

@@ -1,12 +1,15 @@
 package letters
 
 import (
+	"fmt"
 	"net/url"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/deadletter"
 )
@@ -38,4 +41,45 @@ func TestEditOfAStaleRecordIsSentAfterAWarning(t *testing.T) {
 	require.Contains(t, review.Text(), "This replay sends it all the same")
 	_, sent := x.sendEdit(review)
 	require.JSONEq(t, `{"total":3}`, string(sent.Value))
+}
+
+// expiredFirst dead-letters four expired records and then three others, all in one error group.
+func (x *fixture) expiredFirst() (group string) {
+	var records []*kgo.Record
+	for i := range 7 {
+		var headers []string
+		if i < 4 {
+			headers = []string{"dlq-expires-at", longAgo}
+		}
+		records = append(records, x.letter(fmt.Sprint("order-", i), "Declined", "no", headers...))
+	}
+	return x.produce(records...)
+}
+
+func TestExpiredRecordsDoNotFillTheLimit(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		x := newFixture(t, b)
+		preview := x.Get(web.Link(replayRoute, "group", x.expiredFirst(), "max", "2"))
+		require.Contains(t, preview.Text(), "Replay 2 of 3 dead letters?")
+
+		done := x.await(x.Submit(preview, replayRoute, url.Values{"max": {"2"}}), deadletter.ReplayDone)
+
+		require.Contains(t, done.Text(), "Sent 2 Show the selection Left 0 Skipped 4 4 expired")
+		require.Equal(t, []string{"order-4", "order-5"}, x.replayed(2))
+	})
+}
+
+func TestPreviewCountsNoSkippedRecordAsSent(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	require.Contains(t, x.Get(web.Link(replayRoute, "group", x.expiredFirst())).Text(), "Sent to 3 to "+x.topic+" Skipped 4 expired")
+}
+
+func TestPreviewSaysAtMostBeyondItsSample(t *testing.T) {
+	if testing.Short() {
+		t.Skip("stores more dead letters than a plan reads")
+	}
+	x := newFixture(t, testkafka.Fake(t))
+	preview := x.Get(web.Link(replayRoute, "group", x.fail(10_001, "Declined"))).Text()
+	require.Contains(t, preview, "Replay at most 10,001 dead letters?")
+	require.Contains(t, preview, "Sent to at most 10,001 to")
 }

@@ -171,6 +171,7 @@ func begin(ctx context.Context, t *txn, name string, r deadletter.Request, limit
 // takeItems stores which incidents a new replay will send. Dead letters that arrive later are never added.
 func takeItems(ctx context.Context, t *txn, id int64, r deadletter.Request, limit int32) error {
 	head := fmt.Sprintf("insert into item (replay, log, off, state) select %d, x.log, x.off, %d from (select i.log, i.off from ", id, taken)
+	r.Max += r.Passed
 	selected, err := selectForReplay(ctx, t, &r, limit, head, func(q *query) (int64, error) {
 		q.add(") x")
 		if r.Max > 0 {
