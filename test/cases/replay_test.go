@@ -43,7 +43,7 @@ func TestChaosKilledReplaySendsEachRecordOnce(t *testing.T) {
 	d.requireOnce("pay", n)
 	var sent int64
 	for _, r := range d.replays() {
-		require.NotEqual(t, deadletter.ReplayRunning, r.State, r.ID)
+		require.Contains(t, []deadletter.ReplayState{deadletter.ReplayDone, deadletter.ReplayStopped}, r.State, r.ID)
 		sent += r.Sent
 	}
 	require.EqualValues(t, n, sent, "the accounts of %d replays", len(d.replays()))
@@ -148,7 +148,11 @@ func TestF47ReplaySkipsRecordsReplayedTooManyTimes(t *testing.T) {
 	p.kill()
 	half := d.replays()[0]
 	require.Less(t, half.Sent, int64(n))
+	require.Equal(t, deadletter.ReplayRunning, half.State)
 	d.expireReplays()
+	shown, err := d.command("replays", "show", half.ID).Output()
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)state +interrupted\n.*resume the replay .* --resume `+half.ID, string(shown))
 	var whole deadletter.Replay
 	require.Zero(t, d.ask(&whole, "replay", "--resume", half.ID, "--yes"))
 	require.Equal(t, []int64{n, n, 0}, []int64{whole.Selected, whole.Sent, whole.Left})

@@ -30,7 +30,8 @@ func newReplays(open Opener) *cobra.Command {
 		Use:   "replays",
 		Short: "List past and running replays",
 		Long: `List replays, newest first, with operator, start time and selection. The counts are records sent,
-skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN).
+skipped, remaining (LEFT) and dead-lettered again (DIED AGAIN). A replay is "interrupted" 30 seconds
+after its process has died. Continue it with "dlq replay --resume".
 
 A replay is deleted once it has been inactive for dead_letters.retention, and no stored dead letter
 refers to it.`,
@@ -206,11 +207,11 @@ func (d *backendFlags) printReplay(ctx context.Context, w io.Writer, backend dea
 		steps = append(steps, [2]string{"list repeat failures", d.commandLine("list", "--died-again", r.ID)})
 	}
 	switch {
-	case r.State != deadletter.ReplayStopped:
+	case r.State == deadletter.ReplayRunning, r.State == deadletter.ReplayDone:
 	case r.MayRepeat != "":
 		steps = append(steps, [2]string{"list what is left", d.commandLine("list", "--replay", r.ID, "--state", "open")},
 			[2]string{"send it, perhaps twice", d.commandLine("replay", "--resume", r.ID, "--again")})
-	case r.Left > 0:
+	case r.Left > 0, r.State == deadletter.ReplayInterrupted:
 		steps = append(steps, [2]string{"resume the replay", d.commandLine("replay", "--resume", r.ID)})
 	}
 	if len(steps) == 0 {

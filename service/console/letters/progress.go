@@ -51,7 +51,7 @@ func (r replayRow) Records() int64 { return r.Sent - r.Merged }
 
 // RepeatRisk says why a stopped replay needs the operator's consent to go on, or is empty.
 func (r replayRow) RepeatRisk() string {
-	if r.State != deadletter.ReplayStopped {
+	if r.State != deadletter.ReplayStopped && r.State != deadletter.ReplayInterrupted {
 		return ""
 	}
 	// A stored replay may have only this text, and no MayRepeat.

@@ -19,12 +19,15 @@ import (
 )
 
 // killedLongAgo leaves a replay of all dead letters whose process died a month ago.
-func (x *fixture) killedLongAgo() {
-	then := func() time.Time { return time.Now().AddDate(0, -1, 0) }
+func (x *fixture) killedLongAgo() { x.killed(31*day, deadletter.Request{}) }
+
+// killed leaves a replay with the id "killed", whose last heartbeat has the given age.
+func (x *fixture) killed(age time.Duration, r deadletter.Request) {
+	then := func() time.Time { return time.Now().Add(-age) }
 	s, err := store.Open(x.t.Context(), store.Options{URL: filepath.Join(x.dir, "dead-letters.db"), Now: then}, zap.NewNop())
 	require.NoError(x.t, err)
 	defer s.Close()
-	_, err = s.Begin(x.t.Context(), "killed", deadletter.Request{}, 3)
+	_, err = s.Begin(x.t.Context(), "killed", r, 3)
 	require.NoError(x.t, err)
 }
 
@@ -89,4 +92,20 @@ func TestPagesShowReorderingMergingAndNoMaskedError(t *testing.T) {
 	require.Contains(t, preview.Text(), "Keys whose records are reordered")
 	require.Contains(t, x.await(x.Submit(preview, replayRoute, nil), deadletter.ReplayDone).Text(), "Sent 2 and 1 merged")
 	require.Contains(t, x.Get(historyRoute).Text(), "2 of 3, 1 merged")
+}
+
+func TestKilledReplayIsInterruptedAndResumes(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	group := x.fail(2, "Declined")
+	x.killed(40*time.Second, deadletter.Request{Rate: 1000})
+
+	page := x.Get(progressLink("killed")).Text()
+	require.Contains(t, page, "Replay killed interrupted Resume…")
+	require.NotContains(t, page, "Another process runs")
+	require.Contains(t, x.Get(web.Link(groupRoute, "id", group)).Text(), "A replay of this group is interrupted.")
+	require.Contains(t, x.Get(web.Link(recordRoute, "at", x.at(0))).Text(), "The replay is interrupted.")
+	require.Contains(t, x.press(x.Get(historyRoute), "Resume…"), "Resume and send 2 dead letters")
+
+	x.await(x.Submit(x.Get(web.Link(resumeRoute, "id", "killed")), resumeRoute, nil), deadletter.ReplayDone)
+	require.Len(t, x.replayed(2), 2)
 }

@@ -191,7 +191,7 @@ func (m *replayModel) judge(final bool) {
 	var records int64
 	for _, a := range replays {
 		require.Equal(t, a.Selected, a.Sent+a.Skipped+a.Left, a.ID)
-		running = running || a.State == deadletter.ReplayRunning
+		running = running || a.State == deadletter.ReplayRunning || a.State == deadletter.ReplayInterrupted
 		records += a.Sent - a.Merged
 	}
 	require.False(t, running && final)

@@ -157,7 +157,7 @@ func (s *Store) Outcomes(ctx context.Context, p delay.Position, limit int) (outc
 // completeOutcome reads an outcome's replay and, if the record failed again, the position of its new dead letter.
 func completeOutcome(ctx context.Context, t *txn, p delay.Position, o *deadletter.Outcome) error {
 	a, err := loadReplay(ctx, t, o.Replay.ID)
-	o.Replay = a.Replay
+	o.Replay = a.reported(t)
 	if err != nil || !o.DiedAgain {
 		return err
 	}

@@ -41,6 +41,15 @@ func scanReplay(row *sql.Rows) (a storedReplay, err error) {
 	return a, nil
 }
 
+// reported returns the replay as readers see it.
+func (a *storedReplay) reported(t *txn) deadletter.Replay {
+	r := a.Replay
+	if r.State == deadletter.ReplayRunning && t.machineNow.Sub(moment(a.alive)) >= heartbeatTimeout {
+		r.State = deadletter.ReplayInterrupted
+	}
+	return r
+}
+
 func loadReplay(ctx context.Context, t *txn, id string) (storedReplay, error) {
 	found, err := all(ctx, t, sqlf(selectReplay+" where r.name = ?", id), scanReplay)
 	if err != nil {
@@ -75,7 +84,7 @@ func (s *Store) Replays(ctx context.Context, most int) (list []deadletter.Replay
 	err = s.read(ctx, "list replays", func(t *txn) error {
 		found, err := all(ctx, t, sqlf(selectReplay+" order by r.id desc limit ?", most), scanReplay)
 		for _, a := range found {
-			list = append(list, a.Replay)
+			list = append(list, a.reported(t))
 		}
 		return err
 	})
@@ -86,7 +95,7 @@ func (s *Store) Replays(ctx context.Context, most int) (list []deadletter.Replay
 func (s *Store) Replay(ctx context.Context, id string) (r deadletter.Replay, err error) {
 	err = s.read(ctx, "look up a replay", func(t *txn) error {
 		a, err := loadReplay(ctx, t, id)
-		r = a.Replay
+		r = a.reported(t)
 		return err
 	})
 	return r, err

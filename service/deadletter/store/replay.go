@@ -28,7 +28,7 @@ func (s *Store) Resume(ctx context.Context, id string) (r deadletter.Replay, err
 		switch {
 		case a.State == deadletter.ReplayDone:
 			return fmt.Errorf("%w: replay %s is done and cannot be resumed", deadletter.ErrRequest, id)
-		case a.State == deadletter.ReplayRunning && t.machineNow.Sub(moment(a.alive)) < heartbeatTimeout:
+		case a.reported(t).State == deadletter.ReplayRunning:
 			return stillRunning{id}
 		}
 		if err := refuseOverlap(ctx, t, a.id); err != nil {
