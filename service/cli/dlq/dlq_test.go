@@ -40,6 +40,12 @@ GROUP     STATE  OPEN  LAST HOUR  KEYS  FIRST    LAST     TOPIC
 `, out)
 }
 
+func TestNextStepsKeepTheFilterOfGroups(t *testing.T) {
+	out := testcli.RequireOK(t, dlq(t, &fakeBackend{groups: someGroups(time.Now())}, "groups", "--key", "order-1", "--since", "1h")).Stdout
+	require.Contains(t, out, "dlq list 3f2a91c0 --key order-1 --since 1h\n")
+	require.Contains(t, out, "dlq replay 3f2a91c0 --key order-1 --since 1h\n")
+}
+
 // argumentAfter returns the first word that follows text.
 func argumentAfter(t *testing.T, in, text string) string {
 	t.Helper()

@@ -212,7 +212,8 @@ func (d *backendFlags) printNextSteps(w io.Writer, groups []deadletter.Group) er
 	}
 	id := shortID(groups[i].ID)
 	fmt.Fprintf(w, " Next steps, for example for %s:\n\n", id)
-	selection := append([]string{id}, d.givenFlags("field", "header", "payload")...)
+	selection := append([]string{id}, d.givenFlags(
+		"key", "key-hex", "since", "until", "consumer-group", "text", "field", "header", "payload", "replay", "died-again")...)
 	steps := [][2]string{{"list records", d.commandLine(append([]string{"list"}, selection...)...)}}
 	if unacked(groups[i]) && !d.o.Scan {
 		steps = append(steps, [2]string{"acknowledge", d.commandLine("ack", id, "--note", "...")})

@@ -89,6 +89,9 @@ func readChange(r *request) (*changePreview, error) {
 	switch {
 	case c.action == nil:
 		p.Complain("action", fmt.Errorf("is %.40q, must be ack, unack, resolve, discard or reopen", c.Name))
+	case c.groups != "" && p.Values.Get("pick") == "group": // The list's filter has found the groups, and they change as a whole.
+		c.filter = deadletter.Filter{Groups: c.filter.Groups}
+		c.Terms = describe(&c.filter)
 	case c.groups != "" && (len(c.filter.Groups) == 0 || len(encode(&c.filter)) > 1):
 		p.Complain("group", errors.New("must name error groups, without any other filter"))
 	}

@@ -3,6 +3,7 @@ package letters
 import (
 	"context"
 	"net/http"
+	"net/url"
 
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/console/web"
@@ -18,6 +19,8 @@ type groupList struct {
 	Invalid  error
 	Filtered bool
 	Records  string // the link to the records that the filter selects
+	// Selection has the conditions that also apply to a group's records. The others only select groups.
+	Selection url.Values
 
 	Total, Open int64
 	Groups      []groupRow
@@ -69,9 +72,9 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 	list.Total = found.Total
 	list.Open = found.Open
 	list.Pager = p.pager(groupsRoute, "page", q.Offset, pageSize, len(found.Groups), int64(q.Offset+pageSize) < found.Total)
-	// The link to an error group's page keeps the key and time filters, because they also apply to the
-	// records listed there. The other filters only select groups.
-	narrowed := parameters{Values: p.only("key", "hex", "since", "until")}
+	narrowing := []string{"key", "since", "until", "replay", "again"}
+	list.Selection = parameters{Values: encode(&q.Filter)}.only(narrowing...)
+	narrowed := parameters{Values: p.only(append(narrowing, "hex")...)}
 	for _, g := range found.Groups {
 		list.Groups = append(list.Groups, rowOf(&g, narrowed.With(groupRoute, "id", string(g.ID))))
 	}

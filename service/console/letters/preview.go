@@ -21,6 +21,7 @@ type preview struct {
 	seen int64
 
 	Terms   []term
+	List    string // the query of the list of error groups, if the operator came from there
 	Back    string
 	Warning string // why the preview is shown again
 	Note    string
@@ -65,6 +66,10 @@ func readPreview(r *request, p parameters) (*preview, error) {
 	}
 	v.Terms = describe(&v.filter)
 	v.Back = backTo(v.filter)
+	v.List = p.Text("list")
+	if list, err := url.ParseQuery(v.List); err == nil && len(list) > 0 {
+		v.Back = web.LinkQuery(groupsRoute, list)
+	}
 	if pick != "" && pick != "all" && !p.Values.Has(pick) {
 		return v, errNothingTicked
 	}
@@ -112,7 +117,7 @@ func (v *preview) Snapshot() string { return v.filter.Snapshot }
 // Link returns the URL of a route, with the preview's filter as its query. The optional arguments are pairs of name and value that
 // override query parameters.
 func (v *preview) Link(route string, pairs ...string) string {
-	return parameters{Values: encode(&v.filter)}.With(route, pairs...)
+	return parameters{Values: encode(&v.filter)}.With(route, append(pairs, "list", v.List)...)
 }
 
 const changedSince = "Nothing was done, because the selection has changed since the preview. Check it again."

@@ -2,6 +2,7 @@ package letters
 
 import (
 	"html"
+	"maps"
 	"net/url"
 	"regexp"
 	"testing"
@@ -103,4 +104,26 @@ func TestReplayButtonCountsWithLimit(t *testing.T) {
 	x.fail(5, "Invalid")
 	require.Contains(t, x.Get(web.Link(replayRoute, "max", "2")).Text(), "Replay 2 of 5 dead letters Go back")
 	require.Contains(t, x.Get(web.Link(replayRoute, "max", "9")).Text(), "Replay 5 dead letters Go back")
+}
+
+func TestActionOnTickedGroupsKeepsTheFilter(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	groups := []string{
+		x.produce(x.letter("ann", "Declined", "no"), x.letter("bob", "Declined", "no")),
+		x.produce(x.letter("ann", "Invalid", "no"), x.letter("bob", "Invalid", "no")),
+	}
+	tick := func(route string, more url.Values) webtest.Response {
+		fields := x.Get(web.Link(groupsRoute, "key", "ann", "sort", "last")).Form(changeRoute)
+		fields["group"] = groups
+		maps.Copy(fields, more)
+		return x.Get(web.LinkQuery(route, fields))
+	}
+	require.Contains(t, tick(replayRoute, nil).Text(), "Replay 2 dead letters?")
+	require.Contains(t, x.Submit(tick(changeRoute, url.Values{"action": {"ack"}}), changeRoute, nil).Text(), "Acknowledged 2 error groups")
+
+	after := x.Submit(tick(changeRoute, url.Values{"action": {"discard"}}), changeRoute, nil)
+
+	require.Contains(t, after.Text(), "Discarded 2 dead letters")
+	require.EqualValues(t, 2, x.count(deadletter.Open))
+	require.Regexp(t, `^dead-letters\?key=ann&sort=last`, after.URL)
 }
