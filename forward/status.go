@@ -25,7 +25,7 @@ type LaneStatus struct {
 	InFlightBytes int64      `json:"in_flight_bytes"`
 	Waiting       int        `json:"waiting"`              // dead letters queued for this topic
 	GivenUp       bool       `json:"given_up"`             // the target's records currently go to the dead-letter topic
-	Error         string     `json:"error,omitempty"`      // the current error, if the target is failing
+	Error         string     `json:"error,omitempty"`      // the current error, if the target is failing and that affects records
 	NextProbe     *time.Time `json:"next_probe,omitempty"` // when a failing target is checked again
 	// LastError is the latest error for the target or one of its records. It is kept after the target recovers,
 	// until the target has been idle for Options.IdleAfter.
@@ -45,10 +45,14 @@ func (f *Forwarder) Lanes() []LaneStatus {
 			InFlight: l.inFlight, InFlightBytes: l.used, Waiting: f.dlq.count(l.name), GivenUp: l.givenUp(),
 		}
 		s.Error, _ = f.stalled(l, at)
-		if l.err != nil && !f.presumedRecovered(l, at) {
+		affects := f.affectsRecords(l, at)
+		// Without a record to test the target, no write may ever confirm what a probe has found.
+		presumedRecovered := l.state == recovering && l.probeFailed
+		if l.err != nil && affects && !presumedRecovered {
 			s.Error = l.err.Error()
 		}
-		if l.lastErr != nil {
+		abandoned := l.parkedAsRefused() && !affects // such as a mistyped name whose records were cancelled
+		if l.lastErr != nil && !abandoned {
 			last := f.wall(l.lastErrAt)
 			s.LastError = l.lastErr.Error()
 			s.LastErrorAt = &last
@@ -61,12 +65,6 @@ func (f *Forwarder) Lanes() []LaneStatus {
 	}
 	slices.SortFunc(all, func(a, b LaneStatus) int { return strings.Compare(a.Target, b.Target) })
 	return all
-}
-
-// presumedRecovered reports whether a lane's error is over, although no write has confirmed that. Without a record to test the
-// target, that write may never come. Called with mu held.
-func (f *Forwarder) presumedRecovered(l *sharedLane, at time.Duration) bool {
-	return l.state == recovering && (l.probeFailed || !f.affectsRecords(l, at))
 }
 
 // Reasons for which the forwarder reports itself degraded.

@@ -23,9 +23,13 @@ func TestFailingTargetIsReportedOnlyWhileRecordsWaitForIt(t *testing.T) {
 		one.StopWaiting("typo")
 		pass(time.Minute)
 		require.Equal(t, []kafkaio.Trouble{{Reason: DegradedLane, Subject: "typo", Detail: errUnknown.Error()}}, w.f.Degraded())
+		require.NotEmpty(t, w.lane("typo").Error)
 
 		two.StopWaiting("typo")
 		require.Empty(t, w.f.Degraded())
+		for _, l := range w.f.Lanes() {
+			require.Empty(t, l.Error+l.LastError, l.Target)
+		}
 		pass(5 * time.Minute)
 		require.True(t, w.lane("typo").GivenUp)
 		require.Empty(t, w.f.Degraded())

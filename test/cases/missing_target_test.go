@@ -91,6 +91,30 @@ func TestTimersWaitForMissingBusinessTopicAndCancelsWin(t *testing.T) {
 	}
 }
 
+func TestMistypedTargetLeavesTheListWithItsLastRecord(t *testing.T) {
+	t.Parallel()
+	d := newDLQCLI(t)
+	d.create("orders-delay", "orders-dlq")
+	timer := d.record("orders-delay", "ordres", text("delay-name", "close"), text("delay-ms", "0"))
+	cancel := d.record("orders-delay", "", text("delay-cancel", "close"))
+	timer.Key, cancel.Key = []byte("order-1"), []byte("order-1")
+	d.produce(timer)
+	d.start("")
+	awaitList := func(holds func(list string) bool) {
+		var out []byte
+		require.Eventually(t, func() bool {
+			var err error
+			out, err = exec.Command(binary(t), "targets", "list", "-c", d.settings).Output()
+			return err == nil && holds(string(out))
+		}, waitTimeout, 200*time.Millisecond, "%s", lazy(func() any { return string(out) }))
+	}
+	awaitList(func(list string) bool { return strings.Contains(list, "ordres") && strings.Contains(list, "failing") })
+
+	d.produce(cancel)
+
+	awaitList(func(list string) bool { return !strings.Contains(list, "ordres") })
+}
+
 // awaitGivingUp waits until a record for a mistyped target is dead-lettered. It must be the only dead letter of its source.
 func (w *testEnv) awaitGivingUp(source, dlq string) {
 	w.t.Helper()
