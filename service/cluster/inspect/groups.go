@@ -39,7 +39,7 @@ func groupOf(state kafkaadmin.GroupState, err error) preflight.Group {
 		if s := m.Subscription; s != nil {
 			member.Subscription = &preflight.Subscription{
 				Topics: s.Topics, Rules: setup.AnnouncedRules(s.Announced), Upgraded: setup.Upgraded(s.Announced), Progress: setup.UsesProgress(s.Announced),
-				Assigned: map[string]int{}, Seen: s.Partitions, Standby: setup.CanStandBy(s.Announced),
+				Assigned: map[string]int{}, Seen: s.Partitions, Standby: setup.CanStandBy(s.Announced), Release: setup.AnnouncedRelease(s.Announced),
 			}
 			member.Subscription.Limited, member.Subscription.LimitedKnown = setup.AnnouncedLimits(s.Announced)
 			for topic, partitions := range s.Assigned {

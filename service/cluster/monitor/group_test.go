@@ -15,7 +15,7 @@ import (
 func TestLastingConfigMismatchDegradesHealth(t *testing.T) {
 	group := func(digests ...string) (g preflight.Group) {
 		for _, d := range digests {
-			g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Topics: []string{"a"}, Rules: map[string]string{"k": d}, Upgraded: true}})
+			g.Members = append(g.Members, preflight.Member{Subscription: &preflight.Subscription{Topics: []string{"a"}, Rules: map[string]string{"k": d}, Release: d, Upgraded: true}})
 		}
 		return g
 	}

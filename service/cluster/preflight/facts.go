@@ -238,6 +238,8 @@ type Member struct {
 type Subscription struct {
 	Topics []string
 	Rules  map[string]string // hashes of the member's settings, as in Settings.Rules; empty if it announces none
+	// Release is the member's version. It is empty up to 1.1.0.
+	Release string
 	// Upgraded means that the member announces that it reads every commit format and obeys cancels, expiry, pauses and rate limits.
 	Upgraded bool
 	// Progress means that the member uses the progress topic, as all do after 1.1.0.

@@ -62,6 +62,8 @@ func Judge(f Facts) []Finding {
 type judge struct {
 	Facts
 	findings []Finding
+	// lasting says that the caller reports only differences that outlast a rollout.
+	lasting bool
 }
 
 func (j *judge) add(id string, s Severity, subject, found, do string) {

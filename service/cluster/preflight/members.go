@@ -10,7 +10,7 @@ import (
 // JudgeGroups runs only two of Judge's checks: that all members have the same settings, and that no other
 // scheduler group reads the sources. A running scheduler repeats these two checks more often than the rest.
 func JudgeGroups(f Facts) []Finding {
-	j := &judge{Facts: f}
+	j := &judge{Facts: f, lasting: true}
 	j.memberRules()
 	j.otherGroups()
 	return sorted(j.findings)
@@ -56,6 +56,8 @@ func (j *judge) memberRules() {
 	const rollout = "roll out a new target or a higher max_delay to every member before producers use it, or old members can dead-letter those records; "
 	mismatch, topic := firstMismatch(announced)
 	switch local := differingRules(j.Settings.Rules, announced[0].Subscription.Rules); {
+	case topic != "" && !j.lasting && agreeWithinReleases(announced):
+		j.add(IDRules, Warn, group, mismatch+", and run different releases", "finish the upgrade, then check again; "+strings.TrimSuffix(rollout, "; "))
 	case topic != "":
 		j.add(IDRules, Fail, group, fmt.Sprintf("%s: whether and when a record of %s is delivered depends on which member owns its partition", mismatch, topic), rollout+fix)
 	case mismatch != "":
@@ -93,6 +95,20 @@ func firstMismatch(members []Member) (mismatch, topic string) {
 		}
 	}
 	return mismatch, ""
+}
+
+// agreeWithinReleases reports whether the members that share a topic and a release have the same settings.
+func agreeWithinReleases(members []Member) bool {
+	byRelease := map[string][]Member{}
+	for _, m := range members {
+		byRelease[m.Subscription.Release] = append(byRelease[m.Subscription.Release], m)
+	}
+	for _, same := range byRelease {
+		if _, topic := firstMismatch(same); topic != "" {
+			return false
+		}
+	}
+	return true
 }
 
 // differingRules compares two members' hashes of their settings, and returns the configuration keys that differ.

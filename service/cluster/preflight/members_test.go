@@ -13,6 +13,8 @@ func member(id, topic string, rules map[string]string) Member {
 func TestCheckReportsMembersWithDifferentSettings(t *testing.T) {
 	same, other := map[string]string{"targets.allow": "1"}, map[string]string{"targets.allow": "2"}
 	a := member("a", "x", same)
+	upgraded := member("b", "x", other)
+	upgraded.Subscription.Release = "1.2.0"
 	for name, c := range map[string]struct {
 		id       string
 		severity Severity
@@ -20,6 +22,8 @@ func TestCheckReportsMembersWithDifferentSettings(t *testing.T) {
 		members  []Member
 	}{
 		"mismatch":               {IDRules, Fail, `"a" at /host and "c" at /host differ in targets.allow`, []Member{a, member("b", "y", other), member("c", "x", other)}},
+		"during an upgrade":      {IDRules, Warn, "differ in targets.allow, and run different releases", []Member{a, upgraded}},
+		"within one release":     {IDRules, Fail, "differ in targets.allow", []Member{a, upgraded, member("c", "x", other)}},
 		"no shared source":       {IDRules, Warn, "share no source", []Member{a, member("b", "y", other)}},
 		"change not deployed":    {IDRules, Warn, "this configuration differs", []Member{member("b", "x", other)}},
 		"key of a later version": {IDRules, Pass, "2 members", []Member{a, member("b", "x", map[string]string{"targets.allow": "1", "new": "1"})}},

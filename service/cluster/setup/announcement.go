@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/version"
 	"delay-scheduler/internal/tenant"
 )
 
@@ -31,6 +32,7 @@ const (
 const (
 	// limitedKey is the key in a member's JoinGroup metadata that lists the patterns of its rate limits, if it has any.
 	limitedKey = "limited"
+	releaseKey = "release"
 	// maxLimitedBytes keeps that list well within the size of the metadata, also when it is escaped.
 	maxLimitedBytes = 4 << 10
 	limitsSetting   = "targets.limits"
@@ -75,6 +77,9 @@ func hashValues(values []string) string {
 	fmt.Fprintf(h, "%q", values)
 	return strconv.FormatUint(h.Sum64(), 36)
 }
+
+// AnnouncedRelease returns a member's version, or "" if it announces none.
+func AnnouncedRelease(pairs map[string]string) string { return pairs[releaseKey] }
 
 // WritesStatus reports whether a member is of a version that writes status reports.
 func WritesStatus(pairs map[string]string) bool { return pairs[canStatus] != "" }
@@ -137,7 +142,7 @@ func Announcement(c *config.Config) map[string]string {
 		}
 		add("sources[].retry", policy)
 	}
-	pairs := map[string]string{canDS2: "1", canDS3: "1", canProgress: "1", canStatus: "1", canStandby: "1"}
+	pairs := map[string]string{canDS2: "1", canDS3: "1", canProgress: "1", canStatus: "1", canStandby: "1", releaseKey: version.Release}
 	for key, list := range values {
 		// If all sources have the same value for this setting, hash the value once. Adding a source then keeps the hash.
 		if len(set(list)) == 1 {
