@@ -90,6 +90,7 @@ func (o DevOptions) Config() (*config.Config, error) {
 	}
 	if o.Sample {
 		settings["log.level"] = "error" // Warnings about the sample's dead letters would push the login link off the screen.
+		settings["dead_letters.allow_edits"] = "true"
 	}
 	maps.Copy(settings, o.Set)
 	c, err := o.load(settings)

@@ -137,6 +137,7 @@ func TestDevSampleUsesSeparateDataDir(t *testing.T) {
 	shown := testcli.RequireOK(t, scheduler(t, "dlq", "show", "payments-dlq/0/0", "-c", file)).Stdout
 	require.Contains(t, shown, "card_number")
 	require.NotContains(t, shown, "4242424242424242")
+	require.Contains(t, testcli.RequireOK(t, scheduler(t, "config", "show", "-c", file)).Stdout, "allow_edits: true")
 
 	require.Equal(t, command.ExitOK, d.stop(), d.errOut.String())
 	require.Empty(t, d.errOut.String())

@@ -1,6 +1,7 @@
 package sample
 
 import (
+	"encoding/json"
 	"strings"
 
 	"delay-scheduler/delay"
@@ -15,17 +16,28 @@ type failure struct {
 	// reason is the dead-letter reason of the failure. It is empty for a temporary failure, which succeeds on a retry.
 	reason   delay.Reason
 	attempts int32
-	// failsReplay is set if the record itself causes the failure, so that it fails again after a replay. Otherwise a
+	// inValue is set if the record's value causes the failure, and reports whether a replayed value still does. Otherwise a
 	// replayed record succeeds.
-	failsReplay bool
-	class       string
-	message     string // {key} stands for the record's key
-	stack       string // {class} and {message} stand for the fields above
+	inValue func(value []byte) bool
+	class   string
+	message string // {key} stands for the record's key
+	stack   string // {class} and {message} stand for the fields above
 }
 
 func (f *failure) report(rec *delay.Record) delay.Failure {
 	message := strings.ReplaceAll(f.message, "{key}", string(rec.Key))
 	return delay.Failure{Class: f.class, Message: message, Stack: strings.NewReplacer("{class}", f.class, "{message}", message).Replace(f.stack)}
+}
+
+func (f *failure) survivesReplay(rec *delay.Record) bool {
+	return f.inValue != nil && f.inValue(rec.Value)
+}
+
+func hasInvalidTotal(value []byte) bool {
+	var order struct {
+		Total int64 `json:"total_cents"`
+	}
+	return json.Unmarshal(value, &order) != nil
 }
 
 func failureNamed(name string) *failure {
@@ -90,7 +102,7 @@ example.com/shop/fulfilment.(*Service).Handle(0xc0001a6000, {0xd3f2a8, 0xc00038e
 	/src/fulfilment/consumer.go:52 +0x10c`,
 	}
 	totalAsText = &failure{
-		name: "total-as-text", reason: delay.ReasonDeserializeFailed, failsReplay: true,
+		name: "total-as-text", reason: delay.ReasonDeserializeFailed, inValue: hasInvalidTotal,
 		class: "json.UnmarshalTypeError", message: "json: cannot unmarshal string into Go struct field Order.total_cents of type int64",
 		stack: `{message}
 example.com/shop/fulfilment.decodeOrder

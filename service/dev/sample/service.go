@@ -55,7 +55,7 @@ func (s service) run(ctx context.Context, cluster kafka.Options, p producer, log
 func (s service) handle(rec *delay.Record, now time.Time) (delay.Outgoing, bool) {
 	f := failureNamed(string(delay.Find(rec.Headers, headerFailure)))
 	replayed := delay.Find(rec.Headers, delay.HeaderReplayCount) != nil
-	if f == nil || replayed && !f.failsReplay {
+	if f == nil || replayed && !f.survivesReplay(rec) {
 		return delay.Outgoing{}, false
 	}
 	report := f.report(rec)

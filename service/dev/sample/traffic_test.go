@@ -179,3 +179,11 @@ func TestSampleConsumerRetriesAndDeadLetters(t *testing.T) {
 		require.Equal(t, f == totalAsText, failed, f.name)
 	}
 }
+
+func TestReplayedOrderSucceedsOnceItsTotalIsCorrected(t *testing.T) {
+	for value, fails := range map[string]bool{`{"total_cents":"12,99"}`: true, `{"total_cents":12.99}`: true, `{"total_cents":1299}`: false} {
+		headers := []delay.Header{header(headerFailure, totalAsText.name), header(delay.HeaderReplayCount, "1")}
+		_, failed := services[0].handle(&delay.Record{Topic: orders, Value: []byte(value), Headers: headers}, epoch)
+		require.Equal(t, fails, failed, value)
+	}
+}
