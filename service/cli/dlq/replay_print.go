@@ -63,10 +63,14 @@ func printReplayPlan(w io.Writer, p *deadletter.Plan, r *deadletter.Request) err
 }
 
 func describeSelection(r *deadletter.Request) string {
+	return describeFilter(&r.Filter) + staleSuffix(r)
+}
+
+func staleSuffix(r *deadletter.Request) string {
 	if r.Stale {
-		return describeFilter(&r.Filter) + ", only stale ones"
+		return ", only stale ones"
 	}
-	return describeFilter(&r.Filter)
+	return ""
 }
 
 func staleNotes(label string, c deadletter.StaleCounts) (notes []string) {

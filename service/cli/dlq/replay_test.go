@@ -239,3 +239,10 @@ func TestConfirmationExcludesDeadLettersThatArriveMeanwhile(t *testing.T) {
 	require.True(t, f.Match(&confirmed))
 	require.False(t, f.Match(&arrived))
 }
+
+func TestListOfReplaysShowsStale(t *testing.T) {
+	d := &fakeBackend{replay: deadletter.Replay{ID: "r1", Request: deadletter.Request{Stale: true}}}
+	for _, output := range []string{"table", "csv"} {
+		require.Contains(t, testcli.RequireOK(t, dlq(t, d, "replays", "-o", output)).Stdout, "only stale ones")
+	}
+}

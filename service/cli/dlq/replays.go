@@ -75,7 +75,7 @@ var replayHead = []string{
 func replayCells(r *deadletter.Replay) []string {
 	n := func(i int64) string { return strconv.FormatInt(i, 10) }
 	return []string{
-		r.ID, string(r.State), terminal.CSVTime(r.Began), terminal.CSVTime(r.Ended), r.Request.By, filterCell(&r.Request.Filter), targetText(r.Request.To),
+		r.ID, string(r.State), terminal.CSVTime(r.Began), terminal.CSVTime(r.Ended), r.Request.By, filterCell(&r.Request.Filter) + staleSuffix(&r.Request), targetText(r.Request.To),
 		n(r.Selected), n(r.Sent), n(r.Skipped), n(r.Left), n(r.DiedAgain), r.Request.Note, r.Why, strconv.FormatBool(r.DiedAgainUnknown), n(r.Merged),
 	}
 }
@@ -86,7 +86,7 @@ func printReplays(w io.Writer, all []deadletter.Replay, now time.Time) error {
 		r := &all[i]
 		n := func(i int64) string { return strconv.FormatInt(i, 10) }
 		rows = append(rows, []string{r.ID, ago(now.Sub(r.Began)), string(r.State), n(r.Sent), n(r.Skipped), n(r.Left), diedAgainText(r), r.Request.By})
-		rowNotes := []string{describeFilter(&r.Request.Filter) + ", to " + targetText(r.Request.To)}
+		rowNotes := []string{describeSelection(&r.Request) + ", to " + targetText(r.Request.To)}
 		if r.Request.Note != "" {
 			rowNotes = append(rowNotes, r.Request.Note)
 		}

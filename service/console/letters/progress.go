@@ -25,9 +25,17 @@ type replayRow struct {
 	Terms []term
 }
 
+func replayRowOf(r deadletter.Replay) replayRow {
+	row := replayRow{r, describe(&r.Request.Filter)}
+	if r.Request.Stale {
+		row.Terms = append(row.Terms, term{Label: "only stale ones"})
+	}
+	return row
+}
+
 func replayRows(replays []deadletter.Replay) (rows []replayRow) {
 	for _, r := range replays {
-		rows = append(rows, replayRow{r, describe(&r.Request.Filter)})
+		rows = append(rows, replayRowOf(r))
 	}
 	return rows
 }
@@ -135,7 +143,7 @@ func showProgress(ctx context.Context, r *request) (web.Response, error) {
 		s.DiedAgain = stored.DiedAgain
 		s.DiedAgainUnknown = stored.DiedAgainUnknown
 	}
-	p := &replayDetail{replayRow: replayRow{s.Replay, describe(&s.Request.Filter)}, Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
+	p := &replayDetail{replayRow: replayRowOf(s.Replay), Local: s.Local, Err: s.Err, Handled: s.Sent + s.Skipped, Share: 1}
 	if errors.As(s.Err, new(*deadletter.RepeatError)) {
 		p.Err = nil // It advises a flag. The page shows RepeatRisk instead.
 	}
@@ -180,7 +188,7 @@ func previewResume(ctx context.Context, r *request) (web.Response, error) {
 	if v.State == deadletter.ReplayDone {
 		return web.Redirect{To: progressLink(v.ID)}, nil
 	}
-	return r.page(resumeTemplate, "Resume replay "+v.ID, replayRow{v.Replay, describe(&v.Request.Filter)}), nil
+	return r.page(resumeTemplate, "Resume replay "+v.ID, replayRowOf(v.Replay)), nil
 }
 
 func resumeReplay(ctx context.Context, r *request) (web.Response, error) {

@@ -83,3 +83,14 @@ func TestPreviewSaysAtMostBeyondItsSample(t *testing.T) {
 	require.Contains(t, preview, "Replay at most 10,001 dead letters?")
 	require.Contains(t, preview, "Sent to at most 10,001 to")
 }
+
+func TestActivityShowsStaleReplayAndItsTopic(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	x.broker.CreateTopic("review", 1, nil)
+	preview := x.Get(web.Link(replayRoute, "group", x.expiredFirst(), "stale", "true", "to", "review"))
+
+	done := x.await(x.Submit(preview, replayRoute, url.Values{"to": {"review"}}), deadletter.ReplayDone)
+
+	require.Contains(t, done.Text(), "only stale ones Target review")
+	require.Contains(t, x.Get(historyRoute).Text(), "only stale ones To review done")
+}
