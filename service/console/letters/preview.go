@@ -114,10 +114,10 @@ func (v *preview) Selection() string { return encode(&v.filter).Encode() }
 // Snapshot returns how far the store had read the dead-letter topics at the preview. It fills the form's hidden field "snapshot".
 func (v *preview) Snapshot() string { return v.filter.Snapshot }
 
-// Link returns the URL of a route, with the preview's filter as its query. The optional arguments are pairs of name and value that
+// Link returns the URL of a route, with the preview's filter and note as its query. The optional arguments are pairs of name and value that
 // override query parameters.
 func (v *preview) Link(route string, pairs ...string) string {
-	return parameters{Values: encode(&v.filter)}.With(route, append(pairs, "list", v.List)...)
+	return parameters{Values: encode(&v.filter)}.With(route, append(pairs, "list", v.List, "note", v.Note)...)
 }
 
 const changedSince = "Nothing was done, because the selection has changed since the preview. Check it again."

@@ -74,11 +74,15 @@ func TestReopenKeepsAcknowledgementOfGroupsWithoutReopenedRecord(t *testing.T) {
 	}
 }
 
-// press opens the link of a button.
+// press opens the link of a button, and returns that page's text.
 func (x *fixture) press(page webtest.Response, label string) string {
+	return x.follow(page, label).Text()
+}
+
+func (x *fixture) follow(page webtest.Response, label string) webtest.Response {
 	m := regexp.MustCompile(`href="([^"]*)">` + label + `</a>`).FindStringSubmatch(page.HTML)
 	require.NotNil(x.t, m, "no button %q in: %s", label, page.Text())
-	return x.Get(html.UnescapeString(m[1])).Text()
+	return x.Get(html.UnescapeString(m[1]))
 }
 
 func TestButtonsOfGroupFollowItsFilter(t *testing.T) {

@@ -80,6 +80,11 @@ func (v *replayPreview) Cap() int64 {
 	return max(most, 0)
 }
 
+// Including returns the URL of this preview with the option "force" or "stale" set.
+func (v *replayPreview) Including(option string) string {
+	return v.Link(replayRoute, "to", v.To, "max", v.Max, "rate", v.Rate, "force", strconv.FormatBool(v.Force), "stale", strconv.FormatBool(v.Stale), option, "true")
+}
+
 func (v *replayPreview) request() deadletter.Request {
 	return deadletter.Request{Filter: v.filter, To: deadletter.Target{Topic: v.To}, Force: v.Force, Stale: v.Stale, Note: v.Note}
 }

@@ -94,3 +94,13 @@ func TestActivityShowsStaleReplayAndItsTopic(t *testing.T) {
 	require.Contains(t, done.Text(), "only stale ones Target review")
 	require.Contains(t, x.Get(historyRoute).Text(), "only stale ones To review done")
 }
+
+func TestReplayOnlyThoseKeepsNoteAndLimit(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	preview := x.Get(web.Link(replayRoute, "group", x.expiredFirst(), "max", "2", "note", "OPS-1"))
+
+	stale := x.follow(preview, "Replay only those")
+
+	require.Contains(t, stale.Text(), "Replay 2 of 4 dead letters?")
+	require.Contains(t, stale.HTML, `name="note" value="OPS-1"`)
+}

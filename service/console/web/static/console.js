@@ -149,6 +149,16 @@
     }
   });
 
+  // A link with data-with-input opens another preview of the page's form, with what was typed into it.
+  on("input", (e) => {
+    if (!e.target.closest("form[method=post]")) return;
+    for (const link of all("a[data-with-input]")) {
+      const to = new URL(link.href);
+      to.searchParams.set(e.target.name, e.target.value);
+      link.href = to;
+    }
+  });
+
   // The stylesheet hides the preview that follows a changed form with data-previewed, and so its confirmation.
   on("input", (e) => e.target.closest("form[data-previewed]")?.classList.add("changed"));
 
