@@ -37,12 +37,15 @@ type groupDetail struct {
 	// their labels, such as "12", or empty if no dead letter matches.
 	Matches                    parameters
 	OpenMatches, ClosedMatches string
+	// Slow says that the filter takes too long for each refresh, so the buttons are outside the refreshed region.
+	Slow bool
 }
 
 // countMatches sets what the buttons for dead letters apply to.
 func (g *groupDetail) countMatches(ctx context.Context, r *request) (err error) {
 	f := g.Records.filter
 	g.Matches.Values = encode(&f)
+	g.Slow = f.Text != "" || f.HasContent()
 	if g.Records.Invalid != nil {
 		return nil
 	}
@@ -52,8 +55,10 @@ func (g *groupDetail) countMatches(ctx context.Context, r *request) (err error) 
 		switch {
 		case inGroup == 0 || len(counted.States) == 0:
 			return "", nil
-		case f.Text != "" || f.HasContent(): // Such a count is too slow for every refresh. The preview has it.
+		case g.Slow && g.Records.mayHave(counted.States): // The preview has the count.
 			return "matches", nil
+		case g.Slow:
+			return "", nil
 		}
 		n, err := r.backend.Count(ctx, counted)
 		if n == 0 {
@@ -66,6 +71,12 @@ func (g *groupDetail) countMatches(ctx context.Context, r *request) (err error) 
 	}
 	g.ClosedMatches, err = label(g.Count-g.Open, deadletter.Replayed, deadletter.Resolved, deadletter.Discarded)
 	return err
+}
+
+// mayHave reports whether a match in one of the states is on this page, or may be on another.
+func (l *recordList) mayHave(states []deadletter.State) bool {
+	morePages := l.Next != "" || l.Query.Values.Has("after")
+	return morePages || slices.ContainsFunc(l.Rows, func(i deadletter.Incident) bool { return slices.Contains(states, i.State) })
 }
 
 func showGroup(ctx context.Context, r *request) (web.Response, error) {

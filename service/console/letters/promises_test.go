@@ -131,3 +131,16 @@ func TestActionOnTickedGroupsKeepsTheFilter(t *testing.T) {
 	require.EqualValues(t, 2, x.count(deadletter.Open))
 	require.Regexp(t, `^dead-letters\?key=ann&sort=last`, after.URL)
 }
+
+func TestGroupOffersNoActionWithoutMatches(t *testing.T) {
+	x := newFixture(t, testkafka.Fake(t))
+	group := x.fail(2, "Invalid")
+	x.change("resolve", "", "at", x.at(1))
+	for _, filter := range [][]string{{"text", "none"}, {"field", "total=4"}} {
+		require.NotContains(t, x.Get(web.Link(groupRoute, append(filter, "id", group)...)).Text(), "matches…", filter)
+	}
+
+	page := x.Get(web.Link(groupRoute, "id", group, "text", "4000"))
+	require.NotContains(t, page.Text(), "Reopen matches…")
+	require.Regexp(t, `(?s)Replay matches….*<div class="rows" id="group" `, page.HTML, "a refresh does not search, so it must leave the buttons")
+}

@@ -38,7 +38,7 @@ func TestSchedulesAreChangedByFilterAsPreviewed(t *testing.T) {
 	require.NotContains(t, page.Text(), "foreign")
 	require.NotContains(t, page.HTML, "<b>")
 	require.Contains(t, page.HTML, "schedules-change?action=pause&amp;header=tenant%3D%3Cb%3E&amp;topic=orders-schedule")
-	for _, link := range []string{"schedules", list + "&text=fi", list + "&state=active"} {
+	for _, link := range []string{"schedules", list + "&text=fi", list + "&state=active", "schedules?header=tenant%3Dnone"} {
 		require.NotContains(t, operator.Get(link).HTML, "schedules-change", link)
 	}
 	for _, link := range []string{"schedules?header=tenant", "schedules?field=card%3D4242", "schedules-change?action=delete&header="} {
