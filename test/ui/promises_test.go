@@ -98,6 +98,35 @@ func TestEditOfDeadLetterSurvivesBack(t *testing.T) {
 	require.Equal(t, "second", string(sent.Value))
 	require.Contains(t, sent.Headers, headers("type", "v2")[0])
 	require.NotContains(t, sent.Headers, headers("old", "x")[0])
+
+	b.back()
+	b.see("Edit and replay")
+}
+
+func TestReplayOnlyThoseKeepsWhatWasTyped(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, sharedBroker(t))
+	for _, key := range []string{"code-1", "code-2", "code-3"} {
+		letter := w.deadLetter(key, "Timeout", "no answer")
+		letter.Headers = append(letter.Headers, headers("dlq-expires-at", "1000000000000")...)
+		w.produce(letter)
+	}
+	w.start()
+	w.awaitDeadLetters(3)
+
+	b := w.logIn()
+	b.open("dead-letters-records")
+	b.fill(field("^Field$"), "customer.address.country=DE")
+	require.True(t, value[bool](b, "(f => f.scrollWidth <= f.clientWidth)(document.getElementById('field'))"), "the input shows its whole text")
+
+	b.open("dead-letters-replay")
+	b.fill(field("^At most$"), "2")
+	b.fill(field("^Note"), "OPS-1")
+	b.follow(link("^Replay only those$"))
+	b.follow(button("^Replay 2 of 3 dead letters$"))
+	b.see("2 of 2 dead letters", "OPS-1")
+	b.back()
+	b.see("Replay 1 dead letter?")
 }
 
 func TestEditOfScheduleSurvivesBackAndUndoesNoChange(t *testing.T) {

@@ -131,3 +131,20 @@ func TestEditKeepsOriginalLineEndings(t *testing.T) {
 		require.Equal(t, c[2], keepLineEndings(c[0], c[1]))
 	}
 }
+
+func TestEditSurvivesExpiredLogin(t *testing.T) {
+	x := editing(t, func(*config.Config) {}, []byte(`{"total":-3}`))
+	form := x.Get(web.Link(editRoute, "at", x.at(0)))
+	review := x.Submit(form, editRoute, url.Values{"step": {stepReview}, "value": typed(form, "-3", "31")})
+	x.Submit(review, "logout", nil)
+
+	login := x.Submit(review, editRoute, url.Values{"step": {stepSend}})
+	require.Equal(t, http.StatusForbidden, login.Status)
+	login = x.Submit(login, "login", url.Values{"token": {"mistyped"}})
+	require.NotContains(t, login.HTML, "<textarea")
+	form = x.Submit(login, "login", url.Values{"token": {webtest.Token}})
+
+	require.Contains(t, x.Get(historyRoute).Text(), "No replays", "a login carries out no form")
+	_, sent := x.sendEdit(x.Submit(form, editRoute, url.Values{"step": {stepReview}, "value": typed(form)}))
+	require.JSONEq(t, `{"total":31}`, string(sent.Value))
+}

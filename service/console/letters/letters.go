@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"delay-scheduler/internal/base/acl"
@@ -68,7 +69,7 @@ func Routes(s Service) []web.Route {
 		{Name: recordRoute, Get: quick(showRecord)},
 		{Name: changeRoute, Get: slow(previewChange), Post: long(applyChange)},
 		{Name: replayRoute, Get: slow(previewReplay), Post: long(startReplay)},
-		{Name: editRoute, Get: slow(showEdit), Post: long(postEdit)},
+		{Name: editRoute, Get: slow(showEdit), Post: long(postEdit), Redisplay: url.Values{"step": {"edit"}}},
 		{Name: progressRoute, Get: quick(showProgress)},
 		{Name: stopRoute, Post: long(stopReplay)},
 		{Name: resumeRoute, Get: slow(previewResume), Post: long(resumeReplay)},

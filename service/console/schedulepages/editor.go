@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/schedules/manage"
@@ -39,7 +40,11 @@ func editorRoutes(service Service) []web.Route {
 		service: service, route: applyRoute, title: "Apply YAML", template: editorTemplate("apply"), request: fileRequest,
 		fields: []string{"topic", "reason", "yaml", "file", "prune", "allow_empty"},
 	}
-	return []web.Route{{Name: setRoute, Get: set.open, Post: set.submit}, {Name: applyRoute, Get: apply.open, Post: apply.submit}}
+	edit := url.Values{"step": {"edit"}}
+	return []web.Route{
+		{Name: setRoute, Get: set.open, Post: set.submit, Redisplay: edit},
+		{Name: applyRoute, Get: apply.open, Post: apply.submit, Redisplay: edit},
+	}
 }
 
 func editorTemplate(name string) *web.Template {

@@ -31,16 +31,20 @@ func (h *Handler) identify(w http.ResponseWriter, r *Request) error {
 		r.Viewer.Proxied = true
 		return &Problem{Status: http.StatusForbidden, Title: "Access denied", Err: err}
 	}
+	r.Viewer = h.viewer(r.Request, who)
+	return nil
+}
+
+func (h *Handler) viewer(r *http.Request, who access.Visitor) Viewer {
 	v := Viewer{
 		Name: who.By(""), ReadOnly: who.Role == httpapi.Viewer, Proxied: who.User != "", CanLogIn: h.options.Guard.HasTokens(),
-		Trusted: who.Role != httpapi.NoRole || h.options.Public && httpapi.Local(r.Request), session: who.Session,
+		Trusted: who.Role != httpapi.NoRole || h.options.Public && httpapi.Local(r), session: who.Session,
 	}
 	if v.session != nil {
 		v.Name = who.By(v.session.Name)
 	}
 	v.CanChange = who.Role == httpapi.Operator && (v.Proxied || v.session != nil) // A change is stored with a user name, and a bearer token has none.
-	r.Viewer = v
-	return nil
+	return v
 }
 
 // checkChange refuses a POST unless the sender is an operator and the form came from the console.
@@ -54,6 +58,12 @@ func checkChange(r *Request) error {
 		return errLoggedOut
 	}
 	return errReadOnly
+}
+
+// lacksLogin reports whether a form is refused only because it is not from a current login.
+func lacksLogin(r *Request) bool {
+	err := checkChange(r)
+	return errors.Is(err, errLoggedOut) || errors.Is(err, errForged)
 }
 
 // checkForm refuses a form without the CSRF token of the sender's session. A user who logged in through a proxy has no session;

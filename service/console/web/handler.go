@@ -90,7 +90,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *Request) (Response, error) {
 	case r.URL.Path == loginRoute && get:
 		return h.loginPage(r, nil), nil
 	case r.URL.Path == loginRoute && post:
-		return h.logIn(w, r), nil
+		return h.logIn(w, r)
 	case r.URL.Path == logoutRoute && post:
 		return logOut(w, r)
 	case get && !h.options.Public && !r.Viewer.Trusted:
@@ -99,6 +99,8 @@ func (h *Handler) answer(w http.ResponseWriter, r *Request) (Response, error) {
 		return nil, NotFound(errors.New("the console has no such page"))
 	case get && route.Get != nil:
 		return route.Get(r)
+	case post && route.Redisplay != nil && lacksLogin(r):
+		return h.keepDraft(r), nil
 	case post && route.Post != nil:
 		return h.post(r, route.Post)
 	}

@@ -77,7 +77,8 @@ type View struct {
 	Now    time.Time
 	Login  string // the URL that logs in and returns to this page
 
-	// Group, Version, Assets, Navigation, Notice, Ahead and Untrimmed are used by the layout.
+	// The remaining fields are used by the layout.
+	Posted                 bool // the page answers a form
 	Group, Version, Assets string
 	Navigation             []Entry
 	Notice                 *Notice
@@ -104,6 +105,7 @@ var navigation = []Entry{{Overview, "Overview"}, {Pending, "Pending"}, {Schedule
 func (h *Handler) render(w http.ResponseWriter, r *Request, page Page) {
 	view := View{Page: page, Viewer: r.Viewer, Now: wall.Now(), Assets: assets().version, Notice: takeNotice(w, r), traceURL: h.options.TraceURL}
 	view.Untrimmed = r.untrimmed
+	view.Posted = r.Method == http.MethodPost
 	if r.URL.Path != loginRoute {
 		view.Login = Link(loginRoute, "next", r.here())
 	}

@@ -18,6 +18,9 @@ type Route struct {
 	// Post handles the page's form, which must include the template "guard" (the CSRF fields). The user must be an
 	// operator. Post runs only once if the form is sent twice, and its context does not end when the browser disconnects.
 	Post Action
+	// Redisplay, if not nil, has the fields with which Post changes nothing and only shows its form again. The input of such a
+	// form survives an expired login.
+	Redisplay url.Values
 }
 
 // Action answers a request. An error is shown as a page; see Problem.

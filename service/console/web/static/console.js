@@ -162,8 +162,16 @@
   // The stylesheet hides the preview that follows a changed form with data-previewed, and so its confirmation.
   on("input", (e) => e.target.closest("form[data-previewed]")?.classList.add("changed"));
 
-  // A form with data-keep="URL" has its input again after Back. Pages are not cached, and a browser does not repeat a post,
-  // so the history entry gets the input and the URL of the empty form.
+  // Pages are not cached, and a browser does not repeat a post. So on leaving the answer to a form, its history entry gets the URL
+  // of that form, for Back to show.
+  function leave() {
+    if (!("posted" in document.body.dataset) || !document.referrer.startsWith(location.origin + "/")) return;
+    history.replaceState(null, "", document.referrer);
+  }
+  on("submit", leave);
+  on("click", (e) => e.target.closest("a[href]") && leave());
+
+  // A form with data-keep="URL" has its input again after Back: the history entry gets the input and the URL of the empty form.
   const keptFields = (form) => [...form.elements].filter((f) => f.matches("input, textarea") && !["csrf", "once"].includes(f.name));
   on("submit", (e) => {
     if (!e.target.dataset.keep) return;
