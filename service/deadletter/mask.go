@@ -69,6 +69,11 @@ func maskStoredNote(m *mask.Mask, note string) string {
 	return m.RedactStored(note)
 }
 
+// maskRejection masks why a precheck has rejected a record, which it has seen unmasked.
+func maskRejection(m *mask.Mask, why string, out *delay.Outgoing) string {
+	return m.RedactWith(why, m.SecretsOf(&delay.Record{Key: out.Key, Value: out.Value, Headers: out.Headers}))
+}
+
 // maskGroup masks an error group, which may have been stored before the mask was configured.
 func maskGroup(m *mask.Mask, g *Group) {
 	sample := Incident{Reason: delay.Reason(g.Reason), Class: g.Class}
@@ -91,9 +96,6 @@ func maskGroup(m *mask.Mask, g *Group) {
 
 // maskClasses masks counts by error class.
 func maskClasses(m *mask.Mask, tallies []Tally) []Tally {
-	if !m.HidesClass() {
-		return tallies
-	}
 	counts := map[string]int64{}
 	for _, t := range tallies {
 		counts[m.Failure(mask.Failure{Class: t.Name}, nil).Class] += t.Count

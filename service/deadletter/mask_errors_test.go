@@ -22,14 +22,15 @@ func requireHidden(t *testing.T, patterns []string, rec *delay.Record, secret st
 	ingested := unmasked
 	maskRead(m, &ingested, rec)
 	view := maskedDetail(unmasked, rec, patterns)
-	require.NotRegexp(t, secret, fmt.Sprint(ingested.Message, ingested.Detail), "ingested")
-	require.NotRegexp(t, secret, fmt.Sprint(view.Incident.Message, view.Incident.Detail, view.Headers), "shown")
-	require.NotRegexp(t, secret, m.Letter(rec).Message, "in a history")
+	require.NotRegexp(t, secret, fmt.Sprint(ingested.Class, ingested.Message, ingested.Detail), "ingested")
+	require.NotRegexp(t, secret, fmt.Sprint(view.Incident.Class, view.Incident.Message, view.Incident.Detail, view.Headers), "shown")
+	require.NotRegexp(t, secret, m.Letter(rec).Class+m.Letter(rec).Message, "in a history")
 
 	scan := newMatcher(&Filter{Groups: []GroupID{ingested.Group}}, log, m)
 	require.True(t, scan.prefilter(rec), "a scan finds the same group")
 	require.Equal(t, ingested, *scan.read())
 	require.Equal(t, ingested.Cause(), scan.cause().text)
+	require.Equal(t, ingested.Class, scan.Class())
 	require.False(t, newMatcher(&Filter{Text: secret}, log, m).prefilter(rec), "searched")
 	require.Equal(t, unmasked, NewIncident(log, rec), "the record is unchanged")
 	return ingested

@@ -53,7 +53,7 @@ func (l *loader) precheck(ctx context.Context) error {
 			}
 		}
 		if a.Rejected != "" {
-			b.skips = append(b.skips, Skip{Position: at, Why: l.editor.Mask.Redact(a.Rejected)})
+			b.skips = append(b.skips, Skip{Position: at, Why: maskRejection(l.editor.Mask, a.Rejected, &asked.records[i])})
 			return nil
 		}
 		b.add(out, asked.letters[i], sizeOf(out.Key, out.Value, out.Headers))

@@ -38,6 +38,8 @@ type matcher struct {
 	text          string          // Filter.Text in lower case
 	causes        causeCache
 	rec           *delay.Record
+	secrets       mask.Secrets // of rec, if hasSecrets is set; see secretsOf
+	hasSecrets    bool
 	incident      Incident // reused for each record, because it is larger than most records
 }
 
@@ -61,6 +63,7 @@ func (m *matcher) prefilter(rec *delay.Record) bool {
 		return false
 	}
 	m.rec = rec
+	m.hasSecrets = false
 	m.Take(m.mask.Errors(rec))
 	if !m.headersMatch() {
 		return false
@@ -148,13 +151,25 @@ func (m *matcher) searchContent(rec *delay.Record) searchResult {
 	return notFound
 }
 
+// secretsOf returns the secrets of the current record.
+func (m *matcher) secretsOf() mask.Secrets {
+	if !m.hasSecrets {
+		m.secrets = m.mask.SecretsOf(m.rec)
+		m.hasSecrets = true
+	}
+	return m.secrets
+}
+
+// Class returns the current record's masked error class.
+func (m *matcher) Class() string { return m.mask.Class(m.Envelope.Class(), m.secretsOf()) }
+
 // containsText searches text for Filter.Text. It masks text first, so that guessing cannot reveal masked values.
 func (m *matcher) containsText(text string) bool {
 	// Masking is slow, and adds nothing to find but its own marks.
 	if !strings.Contains(strings.ToLower(text), m.text) && !strings.Contains(m.text, "*") && !strings.Contains(mask.Marker, m.text) {
 		return false
 	}
-	return strings.Contains(strings.ToLower(m.mask.RedactWith(text, m.mask.SecretsOf(m.rec))), m.text)
+	return strings.Contains(strings.ToLower(m.mask.RedactWith(text, m.secretsOf())), m.text)
 }
 
 func (m *matcher) matchesClass(class string) bool {
@@ -222,7 +237,7 @@ func newCauseCache() causeCache {
 
 func (m *matcher) cause() cachedCause {
 	// The cache knows only the error, which another record with other secrets may have too.
-	if secrets := m.mask.SecretsOf(m.rec); len(secrets) > 0 && secrets.OccurIn(m.causeText()) {
+	if secrets := m.secretsOf(); len(secrets) > 0 && (secrets.OccurIn(m.causeText()) || secrets.OccurIn(m.Envelope.Class())) {
 		text := m.mask.RedactWith(m.causeText(), secrets)
 		return cachedCause{text, m.groupOf(text)}
 	}

@@ -45,7 +45,7 @@ func MasksHeader(m *mask.Mask, name, value string) bool {
 func masksHeaderAt(m *mask.Mask, rec *delay.Record, n int) bool {
 	h := rec.Headers[n]
 	var s mask.Secrets
-	if mask.IsErrorText(string(h.Key)) {
+	if mask.IsError(string(h.Key)) {
 		s = m.SecretsOf(rec)
 	}
 	return formatHeader(m, h, s, math.MaxInt).Masked || string(m.Errors(rec).Headers[n].Value) != string(h.Value)
@@ -61,7 +61,7 @@ func formatDecoded(m *mask.Mask, text []byte, size int, withhold string) Shown {
 }
 
 func formatHeader(m *mask.Mask, h delay.Header, s mask.Secrets, limit int) Shown {
-	if !mask.IsErrorText(string(h.Key)) {
+	if !mask.IsError(string(h.Key)) {
 		s = nil
 	}
 	f := Shown{Form: FormText, Size: len(h.Value)}

@@ -2,6 +2,7 @@ package mask
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -66,13 +67,35 @@ func (m *Mask) Failure(f Failure, s Secrets) Failure {
 			}
 		}
 	}
+	f.Class = m.Class(f.Class, s)
 	f.Message = m.RedactWith(f.Message, s)
 	f.Detail = m.RedactWith(f.Detail, s)
 	return f
 }
 
-// IsErrorText reports whether a header holds an error's message, stack trace or detail.
-func IsErrorText(header string) bool { return errorHeaders[header]&^delay.PartClass != 0 }
+// Class hides masked values in an error's class. In a type's name no value follows a name, although Card::Declined looks so.
+func (m *Mask) Class(class string, s Secrets) string {
+	if m.OccursIn(class) && !IsTypeName(class) {
+		class = m.RedactNamed(class)
+	}
+	return s.Redact(class)
+}
+
+var (
+	typeName = regexp.MustCompile(`^\*?[A-Za-z_]\w*(?:(?:[.$/\\+]|::)[\w$]+)*$`)
+	// longNumber is an id rather than a part of a name, as 404 or 256 may be.
+	longNumber = regexp.MustCompile(`\d{4}`)
+)
+
+// IsTypeName reports whether an error's class looks like the name of a type, such as java.io.IOException or *fmt.wrapError.
+// Without a capital or a star, it may as well be a user's name.
+func IsTypeName(class string) bool {
+	isMarked := strings.HasPrefix(class, "*") || strings.ToLower(class) != class
+	return isMarked && typeName.MatchString(class) && !longNumber.MatchString(class)
+}
+
+// IsError reports whether a header holds an error's class, message, stack trace or detail.
+func IsError(header string) bool { return errorHeaders[header] != 0 }
 
 // withQuoting adds to the hidden parts of an error those that quote them. A stack trace and a consumer's detail have both the
 // class and the message.
@@ -90,14 +113,8 @@ func (f *Failure) detailQuotes(text string) bool {
 	return text != "" && text != Stars && strings.Contains(f.Detail, text[:min(len(text), truncatedQuote)])
 }
 
-const (
-	// truncatedQuote is how many bytes of a long header a refusal quotes.
-	truncatedQuote = 64
-	// minSecret is the shortest value that is hidden without quotes around it. Shorter ones occur in a text by chance.
-	minSecret = 6
-	// maxSecrets bounds the work for one record. With more masked headers, its whole error is hidden.
-	maxSecrets = 32
-)
+// truncatedQuote is how many bytes of a long header a refusal quotes.
+const truncatedQuote = 64
 
 // Errors returns rec, or a copy of it, whose error headers show nothing of any masked header.
 func (m *Mask) Errors(rec *delay.Record) *delay.Record {
@@ -118,7 +135,7 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 			h.Value = []byte{} // Stars would be read as the root cause.
 		case hidden&part != 0:
 			h.Value = []byte(Stars)
-		case part != delay.PartClass:
+		default:
 			h.Value = []byte(secrets.hide(string(h.Value), Stars))
 		}
 		if m.needsLineEnds(*h) {
@@ -135,7 +152,7 @@ func (m *Mask) needsLineEnds(h delay.Header) bool {
 	return isJoined && bytes.ContainsAny(h.Value, lineEnds) && !LooksLikeJSON(h.Value) && m.OccursIn(string(h.Value))
 }
 
-// maskedHeaders returns the parts of a record's error that are hidden whole, and the values of its masked headers, longest first.
+// maskedHeaders returns the parts of a record's error that are hidden whole, and the values of its masked headers.
 func (m *Mask) maskedHeaders(rec *delay.Record) (hidden delay.ErrorParts, secrets Secrets) {
 	hidden = m.errorParts
 	for _, h := range rec.Headers {
@@ -143,9 +160,6 @@ func (m *Mask) maskedHeaders(rec *delay.Record) (hidden delay.ErrorParts, secret
 			hidden |= errorHeaders[string(h.Key)]
 			secrets = append(secrets, string(h.Value))
 		}
-	}
-	if len(secrets) > maxSecrets {
-		return hidden | delay.PartMessage | delay.PartStack | delay.PartDetail, nil
 	}
 	if hidden != 0 {
 		l := delay.ReadLetter(rec)

@@ -13,8 +13,8 @@ func (m *Mask) Letter(rec *delay.Record) delay.Letter {
 	if masked := m.Errors(rec); masked != rec {
 		shown = delay.ReadLetter(masked)
 	}
-	l.Class = shown.Class
 	secrets := m.SecretsOf(rec)
+	l.Class = m.Class(shown.Class, secrets)
 	l.Message = m.RedactWith(shown.Message, secrets)
 	l.Detail = m.RedactWith(shown.Detail, secrets)
 	return l

@@ -2,18 +2,15 @@ package mask
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
-	"slices"
-	"strconv"
 	"strings"
 
 	"delay-scheduler/delay"
 )
 
-// Secrets are the values of one record that its error must not quote, longest first: those of its credential headers, and of the
-// masked fields of its key and value.
+// Secrets are the values of one record that its error must not quote: those of its credential headers, and of the masked fields
+// of its key, its value and its JSON headers. Each is there in all its forms (see formsOf).
 type Secrets []string
 
 // SecretsOf returns the secrets of a record.
@@ -30,31 +27,39 @@ func (m *Mask) SecretsOf(rec *delay.Record) Secrets {
 				s = append(s, string(h.Value[n:]))
 			}
 		}
+		switch {
+		case !LooksLikeJSON(h.Value):
+		case IsError(string(h.Key)): // What follows the name of a credential here is often the cause, as in "token": "expired".
+			s = s.appendFields(h.Value, m.Matches, 0)
+		case m.HidesHeader(string(h.Key)):
+			s, _ = appendScalars(s, h.Value)
+		default:
+			s = s.appendFields(h.Value, m.HidesHeader, 0)
+		}
 	}
 	if m != nil {
-		s = m.appendFields(s, rec.Key, 0)
-		s = m.appendFields(s, rec.Value, 0)
+		s = s.appendFields(rec.Key, m.Matches, 0)
+		s = s.appendFields(rec.Value, m.Matches, 0)
 	}
 	return s.complete()
 }
 
-// complete sorts the secrets, and adds the other forms in which an error quotes those that are not plain text: in hexadecimal,
-// as a refusal does, with backslashes, and on one line.
+// complete adds the other forms of each secret. A refusal quotes one that is not plain text in hexadecimal.
 func (s Secrets) complete() Secrets {
-	needsEscape := func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }
-	for _, v := range s {
-		if strings.ContainsFunc(v, needsEscape) {
-			quoted := strconv.Quote(v)
-			s = append(s, "0x"+hex.EncodeToString([]byte(v)), quoted[1:len(quoted)-1], lineJoiner.Replace(v))
+	for _, secret := range s {
+		for _, f := range formsOf(secret)[1:] {
+			s = append(s, f.text)
+		}
+		if strings.ContainsFunc(secret, func(c rune) bool { return c < ' ' || c > '~' }) {
+			s = append(s, "0x"+hex.EncodeToString([]byte(secret)))
 		}
 	}
-	slices.SortFunc(s, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
-	return slices.Compact(s)
+	return s
 }
 
 // appendFields appends the strings and numbers in the masked fields of a document. It decodes only those fields, which is
 // faster, and also works for the invalid JSON that dead letters often have.
-func (m *Mask) appendFields(s Secrets, doc []byte, depth int) Secrets {
+func (s Secrets) appendFields(doc []byte, isMasked func(name string) bool, depth int) Secrets {
 	if isFramed(doc) {
 		doc = doc[frameSize:]
 	}
@@ -66,10 +71,10 @@ func (m *Mask) appendFields(s Secrets, doc []byte, depth int) Secrets {
 		}
 		value, isName := bytes.CutPrefix(bytes.TrimLeft(doc, blanks+lineEnds), []byte(":"))
 		switch {
-		case isName && m.Matches(unquote(literal)):
+		case isName && isMasked(unquote(literal)):
 			s, doc = appendScalars(s, value)
 		case depth < maxStringDepth && bytes.Contains(literal, []byte(`\"`)):
-			s = m.appendFields(s, []byte(unquote(literal)), depth+1)
+			s = s.appendFields([]byte(unquote(literal)), isMasked, depth+1)
 		}
 	}
 }
@@ -120,54 +125,6 @@ func appendScalars(s Secrets, doc []byte) (_ Secrets, rest []byte) {
 		}
 		if err != nil || depth == 0 {
 			return s, rest
-		}
-	}
-}
-
-// maxSearch bounds the bytes that are compared for one text. With more secrets, the whole text is hidden.
-const maxSearch = 256 << 20
-
-// OccurIn reports whether text quotes one of the secrets.
-func (s Secrets) OccurIn(text string) bool { return s.hide(text, Marker) != text }
-
-func (s Secrets) hide(text, with string) string {
-	if int64(len(s))*int64(len(text)) > maxSearch {
-		return with
-	}
-	for _, secret := range s {
-		if len(secret) >= minSecret {
-			text = withoutSecret(text, secret, with)
-			continue
-		}
-		for _, quote := range []string{`"`, `'`} {
-			text = strings.ReplaceAll(text, quote+secret+quote, quote+with+quote)
-		}
-	}
-	return text
-}
-
-const ellipsis = "..."
-
-// withoutSecret also hides a secret whose end the text has cut off.
-func withoutSecret(text, secret, with string) string {
-	var b strings.Builder
-	for {
-		at := strings.Index(text, secret[:minSecret])
-		if at < 0 {
-			return b.String() + text
-		}
-		b.WriteString(text[:at])
-		text = text[at:]
-		n := minSecret
-		for n < min(len(text), len(secret)) && text[n] == secret[n] {
-			n++
-		}
-		if n >= min(len(secret), truncatedQuote) || strings.Contains(text[n-1:min(len(text), n+len(ellipsis))], ellipsis) {
-			b.WriteString(with)
-			text = text[n:]
-		} else {
-			b.WriteByte(text[0])
-			text = text[1:]
 		}
 	}
 }

@@ -2,54 +2,97 @@ package mask
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+
+	"delay-scheduler/delay"
 )
 
-// snakeCase converts cardNumber or APIKey to card_number or api_key. changed is false if text has no such words.
-func snakeCase(text string) (snake string, changed bool) {
-	isUpper := func(i int) bool { return text[i] >= 'A' && text[i] <= 'Z' }
-	isLower := func(i int) bool { return i < len(text) && text[i] >= 'a' && text[i] <= 'z' }
-	var b strings.Builder
-	copied := 0
-	for i := 1; i < len(text); i++ {
-		if isUpper(i) && (isLower(i-1) || startsWithAny(text[i-1:], digits) || isUpper(i-1) && isLower(i+1)) {
-			b.WriteString(text[copied:i])
-			b.WriteByte('_')
-			copied = i
+// separators join the words of a name, as camel case does.
+const separators = "_- "
+
+// wordsOf returns the normal form of a name: its words in lower case, joined by _. It splits at camel case and at any of between.
+func wordsOf(name, between string) string {
+	words := make([]byte, 0, len(name))
+	for i := range len(name) {
+		isSeparator := startsWithAny(name[i:], between)
+		joined := len(words) > 0 && words[len(words)-1] == '_'
+		if !joined && (isSeparator || startsCamelWord(name, i)) {
+			words = append(words, '_')
+		}
+		if !isSeparator {
+			words = append(words, name[i])
 		}
 	}
-	if copied == 0 {
-		return text, false
-	}
-	return strings.ToLower(b.String() + text[copied:]), true
+	return strings.ToLower(string(words))
 }
 
-var (
-	// wordSeparators turns date_of_birth into the spelling of a field Date of Birth.
-	wordSeparators = strings.NewReplacer("_", " ", "-", " ")
-	// looseSpace matches a space that does not join two given words. Such a spelling is for the names of fields only: in free
-	// text, "card *" would hide the cause in "card declined: no funds".
-	looseSpace = regexp.MustCompile(`(?:^|\*) | (?:$|\*)`)
-)
-
-var wordStart = regexp.MustCompile(`_(?:[a-z]|\*)`)
-
-// camelPattern returns the regular expression for the names in camel case that fit a pattern in snake case.
-func camelPattern(snake string) string {
-	var b strings.Builder
-	copied := 0
-	for _, at := range wordStart.FindAllStringIndex(snake, -1) {
-		b.WriteString(globPattern(snake[copied:at[0]]))
-		copied = at[1]
-		if first := snake[at[0]+1 : at[1]]; first == "*" {
-			b.WriteString(`(?:_|(?-i:[A-Z]))` + globPattern(first))
-		} else {
-			b.WriteString(`(?:_` + first + `|(?-i:` + strings.ToUpper(first) + `))`)
-		}
+// startsCamelWord reports whether a word begins at an index, as the second one does in cardNumber or APIKey.
+func startsCamelWord(name string, at int) bool {
+	isUpper := func(i int) bool { return name[i] >= 'A' && name[i] <= 'Z' }
+	isLower := func(i int) bool { return i < len(name) && name[i] >= 'a' && name[i] <= 'z' }
+	if at == 0 || !isUpper(at) {
+		return false
 	}
-	return b.String() + globPattern(snake[copied:])
+	return isLower(at-1) || startsWithAny(name[at-1:], digits) || isUpper(at-1) && isLower(at+1)
+}
+
+// glob is a name pattern. It matches by its words, and also as it is written, so that iban matches IBan.
+type glob struct {
+	written, words string // in lower case
+	between        string // the separators of the text that it is matched with
+	first          string // its first word without wildcards; looking for that is much faster than matching
+}
+
+func newGlob(pattern string) glob {
+	g := glob{written: strings.ToLower(pattern), words: wordsOf(pattern, separators), between: separators}
+	g.first = strings.TrimLeft(g.words, "*?_")
+	g.first = g.first[:until(g.first, "*?_")]
+	return g
+}
+
+// openSeparator matches a separator that does not join two given words.
+var openSeparator = regexp.MustCompile(`(?:^|\*)_|_(?:$|\*)`)
+
+// inText returns g for free text. There a space is no open separator, or card_* would hide the cause in "card declined: no funds".
+func (g glob) inText() glob {
+	if openSeparator.MatchString(g.words) {
+		g.between = strings.TrimSpace(separators)
+	}
+	return g
+}
+
+// anywhere returns the glob for the texts that contain a match of g.
+func (g glob) anywhere() glob {
+	g.written = "*" + strings.Trim(g.written, "*") + "*"
+	g.words = "*" + strings.Trim(g.words, "*") + "*"
+	return g
+}
+
+func matchAny(globs []glob, text string) bool {
+	lower := strings.ToLower(text)
+	return slices.ContainsFunc(globs, func(g glob) bool {
+		return strings.Contains(lower, g.first) && (delay.MatchGlob(g.written, lower) || delay.MatchGlob(g.words, wordsOf(text, g.between)))
+	})
 }
 
 var wildcards = strings.NewReplacer(`\*`, `[\w.$-]*`, `\?`, `[\w.$-]`)
 
-func globPattern(glob string) string { return wildcards.Replace(regexp.QuoteMeta(glob)) }
+// expression returns g as a part of a regular expression that ignores case.
+func (g glob) expression() string {
+	literal := func(s string) string { return wildcards.Replace(regexp.QuoteMeta(s)) }
+	separator := `[` + strings.ReplaceAll(g.between, "-", `\-`) + `]+`
+	words := strings.Split(g.words, "_")
+	expression := literal(words[0])
+	for _, word := range words[1:] {
+		switch {
+		case strings.HasPrefix(word, "*"):
+			expression += `(?:` + separator + `|(?-i:[A-Z]))` + literal(word)
+		case word != "" && word[0] >= 'a' && word[0] <= 'z':
+			expression += `(?:` + separator + word[:1] + `|(?-i:` + strings.ToUpper(word[:1]) + `))` + literal(word[1:])
+		default:
+			expression += separator + literal(word)
+		}
+	}
+	return literal(g.written) + "|" + expression
+}
