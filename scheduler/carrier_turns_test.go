@@ -108,3 +108,22 @@ func TestUnreadablePartitionDoesNotBlockCarry(t *testing.T) {
 		require.Equal(t, 1, topics[last].appended().copies)
 	})
 }
+
+// Old records may be on cold storage, which takes longer to answer than a turn lasts at first.
+func TestSlowReadsStillCarry(t *testing.T) {
+	for _, partitions := range []int{1, 3 * carriers} {
+		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+			withHarness(t, func(t *testing.T, w *harness) {
+				topics := w.manyCarriers(partitions)
+				w.addToEach(topics)
+				for _, topic := range topics {
+					topic.set(func(f *recallFaults) { f.wait = 5 * carryTimeout })
+				}
+				w.after(15 * time.Minute)
+				for _, topic := range topics {
+					require.Equal(t, 1, topic.appended().copies)
+				}
+			})
+		})
+	}
+}

@@ -110,3 +110,80 @@ func TestSendingWaitsBrieflyForCopiesOfDueRecords(t *testing.T) {
 		})
 	}
 }
+
+// One batch is appended at a time, so slow brokers limit the batches in a second, and only larger ones can keep up.
+func TestCarryKeepsUpWithSlowAppends(t *testing.T) {
+	slow(t)
+	const retention = 30 * time.Second
+	for name, earliest := range map[string]time.Duration{"all wait": retention + time.Second, "some fall due meanwhile": retention / 2} {
+		t.Run(name, func(t *testing.T) {
+			withCarry(t, retention, func(t *testing.T, w *verifier) {
+				r := rand.New(rand.NewPCG(1, 2))
+				w.limit = 4 * small
+				w.topic.fetchSize = 5000
+				w.topic.appendWith(appendOutcome{lands: time.Second})
+				for range 20_000 {
+					w.add("", earliest+time.Duration(r.Int64N((40*time.Second-earliest).Milliseconds()))*time.Millisecond)
+				}
+				w.start()
+				w.after(retention - time.Second)
+				require.Empty(t, w.s.Troubles())
+				w.after(1500 * time.Millisecond)
+				w.crashes = append(w.crashes, nowMilli())
+				w.crash()
+				w.after(time.Second)
+				w.start()
+				w.finish(retention)
+			})
+		})
+	}
+}
+
+// Slow commits let the lease lapse again and again. A read that began afresh each time would never end.
+func TestCarryKeepsItsReadThroughLapsesOfTheLease(t *testing.T) {
+	withCarry(t, 2*time.Minute, func(t *testing.T, w *verifier) {
+		t.Cleanup(func() { w.after(time.Minute) }) // Let the fake's slow reads finish.
+		w.add("", 3*time.Minute)
+		w.start()
+		w.after(45 * time.Second)
+		w.topic.set(func(f *recallFaults) { f.wait = 10 * time.Second })
+		for range 6 {
+			w.group.refuse(kafkaio.ErrUnavailable)
+			w.after(11 * time.Second)
+			w.group.refuse(nil)
+			w.after(time.Second)
+		}
+		require.Positive(t, w.topic.appended().copies)
+		w.topic.set(func(f *recallFaults) { f.wait = 0 })
+		w.crashAndRestart(0)
+		w.finish(2 * time.Minute)
+	})
+}
+
+// A record may be in flight when its turn comes, and come back. It cannot wait for a round that ends only after its deletion.
+func TestLongRoundReturnsToRecordThatItLeftBehind(t *testing.T) {
+	const retention = time.Minute
+	withCarry(t, retention, func(t *testing.T, w *verifier) {
+		w.topic.fetchSize = 1
+		w.add("", 2*retention)
+		w.start()
+		for range 50 {
+			w.after(retention / 100)
+			w.add("", 2*retention)
+		}
+		first := true
+		w.topic.mu.Lock()
+		w.topic.appends.script = func() appendOutcome {
+			defer func() { first = false }()
+			if first {
+				return appendOutcome{err: kafkaio.ErrCopyRefused}
+			}
+			return appendOutcome{lands: 700 * time.Millisecond}
+		}
+		w.topic.mu.Unlock()
+		w.after(retention/2 + time.Second)
+		w.topic.appendWith(appendOutcome{})
+		w.crashAndRestart(0)
+		w.finish(2 * retention)
+	})
+}
