@@ -48,6 +48,7 @@ type fakeSource struct {
 	writeErr    error
 	beforeWrite func() // runs once, before a control record lands
 	perRecord   time.Duration
+	perRead     time.Duration
 
 	calls, records, controls int
 	asked                    []int32 // the partition of each search request
@@ -285,8 +286,13 @@ func (f *fakeSource) sample(ctx context.Context, topic string, partition int32, 
 func (f *fakeSource) read(ctx context.Context, _ string, partition int32, ranges []kafkaio.Range, yield func(*delay.Record) bool) error {
 	var log []delay.Record
 	var failing bool
-	var perRecord time.Duration
-	f.do(func() { log, failing, perRecord = f.logs[partition], f.failing || f.offline[partition], f.perRecord })
+	var perRecord, perRead time.Duration
+	f.do(func() {
+		log, failing, perRecord, perRead = f.logs[partition], f.failing || f.offline[partition], f.perRecord, f.perRead
+	})
+	if perRead > 0 && !wait.Sleep(ctx, perRead) {
+		return ctx.Err()
+	}
 	if failing {
 		return errors.New("no leader")
 	}

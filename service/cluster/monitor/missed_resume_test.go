@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"testing"
@@ -56,6 +57,30 @@ func TestNewOwnerReadsOnFromTheLastSearchAndThenSamples(t *testing.T) {
 			detail()
 		}))
 		f.do(func() { require.Zero(t, f.largestLookup, "a well-placed cancel needs no lookup") })
+	})
+}
+
+// Reading all partitions once takes longer than a slice, and each has new records by then.
+func TestSearchOfManyBusyPartitionsEnds(t *testing.T) {
+	const partitions = 100
+	withWritableSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.fill(0, nameHeader, 1)
+		detail()
+		stop := start(t, func(ctx context.Context) {
+			for wait.Sleep(ctx, 500*time.Millisecond) {
+				for p := range int32(partitions - 1) {
+					f.fill(p+1, cancelHeader, 1)
+				}
+			}
+		})
+		defer stop()
+		f.restart(func() {
+			<-time.After(20 * time.Second)
+			f.do(func() { f.perRead = 3 * followSlice / 2 / partitions })
+		})
+		restarted := time.Now()
+		require.Less(t, f.await(), 4*followSlice)
+		require.GreaterOrEqual(t, f.stored().Through, restarted.UnixMilli()-2*brokerSkew)
 	})
 }
 
