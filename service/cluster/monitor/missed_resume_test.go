@@ -79,7 +79,7 @@ func TestSearchOfManyBusyPartitionsEnds(t *testing.T) {
 			f.do(func() { f.perRead = 3 * followSlice / 2 / partitions })
 		})
 		restarted := time.Now()
-		require.Less(t, f.await(), 4*followSlice)
+		require.Less(t, f.await(), 5*followSlice, "a sample, a slice, and one more read of each")
 		require.GreaterOrEqual(t, f.stored().Through, restarted.UnixMilli()-2*brokerSkew)
 	})
 }
