@@ -300,10 +300,12 @@ func TestSurveyFollowsThePendingNamedRecords(t *testing.T) {
 		require.Equal(t, survey.Pending, survey.Read)
 
 		rec := w.topic.record(at)
-		_, err := w.logs().Append(t.Context(), "a-delay", 0, []delay.Outgoing{delay.CopyOf(&rec, w.group.topicID)})
-		require.NoError(t, err)
-		w.after(time.Minute)
-		require.False(t, w.survey().Read.Any, "a copy is no news")
+		for _, verdict := range []string{"accepted", "rejected"} {
+			_, err := w.logs().Append(t.Context(), "a-delay", 0, []delay.Outgoing{delay.CopyOf(&rec, w.group.topicID)})
+			require.NoError(t, err)
+			w.after(time.Minute)
+			require.False(t, w.survey().Read.Any, "a copy that is %s is no news", verdict)
+		}
 
 		w.topic.cancel("first")
 		w.after(time.Minute)
