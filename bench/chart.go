@@ -30,15 +30,12 @@ var panels = []struct {
 }{
 	{"Burst of 1 million records, in records per second (longer is better)", thousands, []barPair{
 		{"at-least-once", "burst: throughput / plain copy", "plain copy"},
-		{"exactly-once", "exactly-once burst: throughput / at-least-once", "at-least-once"},
-		{"at a consumer", "NATS, burst: throughput at a consumer / NATS", "NATS JetStream"},
 	}},
 	{"Lateness at 10,000 records per second (shorter is better)", milliseconds.format, []barPair{
 		{"median", "steady 10 k/s: p50 lateness above plain appends", "plain appends"},
 		{"p99", "steady 10 k/s: p99 lateness / plain appends", "plain appends"},
 	}},
 	{"Restart after a crash, until all records are pending again (shorter is better)", seconds.format, []barPair{
-		{"1 million pending", "restart: time with 1 M pending / plain read", "plain read"},
 		{"10 million pending", "restart: time with 10 M pending / plain read", "plain read"},
 	}},
 }

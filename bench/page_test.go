@@ -95,7 +95,7 @@ func TestPagesNameReleaseOfTheFiguresThatTheyQuote(t *testing.T) {
 	unquoted := remeasured("burst: CPU per record")
 	require.NotContains(t, unquoted.render("headline.md")+unquoted.render("benchmarks.md")+unquoted.chart(), "7.0.0")
 
-	require.Contains(t, remeasured("restart: time with 1 M pending / plain read").chart(), "scheduler 7.0.0")
+	require.Contains(t, remeasured("restart: time with 10 M pending / plain read").chart(), "scheduler 7.0.0")
 }
 
 // Each measurement can be repeated alone, so a sentence with two of them could join two runs.
