@@ -28,7 +28,7 @@ func carry(rec *delay.Record) *delay.Record {
 	}
 }
 
-// sign appends a delay-carry header whose checksum is computed as docs/reference/protocol.md describes it.
+// sign appends a delay-carry header whose checksum is computed as README.md describes it.
 func sign(rec *delay.Record, text string) *delay.Record {
 	parts := [][]byte{[]byte(text), rec.Key, rec.Value}
 	for _, h := range rec.Headers {

@@ -20,7 +20,7 @@ const protocolMismatch = "list A is the constants, list B is docs/reference/prot
 
 func TestProtocolPageListsEveryHeader(t *testing.T) {
 	t.Parallel()
-	documented := protocolRows(t, "| Header | Format | Writer | Reader | Meaning |")
+	documented := protocolRows(t, "| Header | Format | Writer | Meaning |")
 	require.ElementsMatch(t, stringConstants(t, "Header"), documented, protocolMismatch)
 }
 

@@ -123,7 +123,7 @@ func TestFullChaos(t *testing.T) {
 	fmt.Print(table)
 }
 
-// tableHead begins the table of docs/internals/reliability.md.
+// tableHead begins the table of README.md.
 const tableHead = `
 | Part | Delivery | Seed | Records | SIGKILLs | SIGTERMs | Rolls | Rebalances | Broker restarts (killed) | Cuts | Freezes | Cancelled in time | Dead letters | Copies | Sent after deletion | Progress records | Lost | Early | Changed | Sent despite a cancel | Duplicates |
 |---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|---|
