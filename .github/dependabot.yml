@@ -2,7 +2,7 @@ version: 2
 updates:
   # One pull request covers all modules, because the nested ones must follow the main one.
   - package-ecosystem: gomod
-    directories: [/, /bench/nats, /examples/billing, /examples/payments, /examples/shop, /schedulertest/container, /test/containers, /test/deploy]
+    directories: [/, /examples/billing, /examples/payments, /examples/shop, /schedulertest/container, /test/containers, /test/deploy]
     schedule: {interval: weekly}
     groups:
       go: {patterns: ["*"]}

@@ -23,7 +23,7 @@ func (b *bench) builds(ctx context.Context) builds {
 		_, binary, err := testproc.Releases[len(testproc.Releases)-1].Build(ctx)
 		earlier.o.bin = must(binary, err)
 	}
-	return builds{&earlier, b.withExactProgress()}
+	return builds{&earlier, b}
 }
 
 // compare adds a report row that requires the current build to be no worse than the earlier one, within measurement noise.

@@ -87,7 +87,7 @@ func (b *bench) outageOnce(ctx context.Context, name string, w readsRow, s setti
 	w.named = b.o.input.named
 	w.compressed = b.o.input.compressed
 	s.partitions = b.o.input.partitions
-	f := b.withExactProgress().inputFixture(ctx)
+	f := b.inputFixture(ctx)
 	defer f.close()
 	start := func() *process {
 		p := f.process(s)

@@ -13,6 +13,9 @@ import (
 	"delay-scheduler/internal/base/instance"
 )
 
+// members is the size of a group of schedulers.
+const members = 3
+
 const (
 	failoverRate = 100 // records per second
 	// failoverLead is the traffic before the kill. A member evicts only after its own commits have had no gap for 10 s.
@@ -228,4 +231,13 @@ func (d deliveries) splitBySource(source deliveries, partitions []int32) (inside
 		}
 	}
 	return inside, outside
+}
+
+// awaitIdleGroup waits until each member has an equal share of the partitions and no pending record.
+func awaitIdleGroup(ctx context.Context, group []*process, timeout time.Duration) {
+	for _, p := range group {
+		p.await(ctx, timeout, slowPoll, "an equal share of the partitions, with nothing pending", func(s status) bool {
+			return s.Health.Ready && len(s.Partitions) == partitions/len(group) && s.pending() == 0
+		})
+	}
 }

@@ -38,13 +38,9 @@ var measurements = append([]measurement{
 	{"steady", (*bench).steady},
 	{"fast", (*bench).fast},
 	{"retry", (*bench).retry},
-	{"memory", (*bench).memory},
 	{"restart", (*bench).restart},
 	{"restart-large", (*bench).restartLarge},
 	{"restart-mixed", (*bench).restartMixed},
-	{"first-send", (*bench).firstSend},
-	{"first-send-large", (*bench).firstSendLarge},
-	{"progress", (*bench).progressBytes},
 	{"skip", (*bench).skipped},
 	{"sparse", (*bench).sparse},
 	{"recovery", (*bench).recovery},
@@ -61,16 +57,13 @@ var measurements = append([]measurement{
 	{"named-burst", (*bench).namedBurst},
 	{"named-steady", (*bench).namedSteady},
 	{"named-memory", (*bench).namedMemory},
-	{"cancel", (*bench).cancelled},
 	{"find", (*bench).find},
 	{"history", (*bench).history},
-	{"limit", (*bench).limited},
 	{"pause", (*bench).paused},
 	{"console", (*bench).console},
 	{"group", (*bench).groupView},
 	{"partitions", (*bench).manyPartitions},
 	{"connections", (*bench).connections},
-	{"sidecars", (*bench).sidecars},
 	{"exactly-once-burst", (*bench).exactBurst},
 	{"exactly-once-steady", (*bench).exactSteady},
 	{"carry", (*bench).carrying},
@@ -91,9 +84,6 @@ var measurements = append([]measurement{
 	{"outage-orders", (*bench).outageOrders},
 	{"config-init", (*bench).configInit},
 	{"outage-due-order", (*bench).outageInDueOrder},
-	{"due-order-scattered", func(b *bench, ctx context.Context) { b.dueOrder(ctx, dueOrderScattered) }},
-	{"due-order-sorted", func(b *bench, ctx context.Context) { b.dueOrder(ctx, dueOrderSorted) }},
-	{"due-order-small", func(b *bench, ctx context.Context) { b.dueOrder(ctx, dueOrderSmall) }},
 	{"first-start", (*bench).firstStart},
 	{"large-burst", (*bench).largeBurst},
 	{"large-pairs", (*bench).largePairs},
@@ -101,8 +91,6 @@ var measurements = append([]measurement{
 	{"many-targets-sidecar", (*bench).manyTargetsInSidecar},
 	{"paused-targets", (*bench).pausedTargets},
 	{"missing-target", (*bench).missingTarget},
-	{"nats-burst", (*bench).natsBurst},
-	{"nats-steady", (*bench).natsSteady},
 }, slices.Concat(initMeasurements, incidentMeasurements(), readsMeasurements(), isolationMeasurements(), tenantMeasurements(1, members))...)
 
 func measurementNames() []string {
@@ -182,7 +170,6 @@ type bench struct {
 	dir     string   // for configuration files and logs
 	report  *report
 	stderr  io.Writer
-	exact   bool // fail unless the scheduler stores its progress as exact offsets (see withExactProgress)
 
 	incidents incidents
 }

@@ -48,7 +48,7 @@ func (b *bench) compareTargets(ctx context.Context, name string, w readsRow, tar
 	for round := range b.o.pairedRuns() {
 		for i, targets := range targetCounts {
 			run := fmt.Sprintf("targets-%d-%d", targets, round+1)
-			runs[i] = append(runs[i], b.withExactProgress().sendToTargets(ctx, run, w, targets, brokers))
+			runs[i] = append(runs[i], b.sendToTargets(ctx, run, w, targets, brokers))
 		}
 	}
 	cpu := func(r backlogRun) float64 { return r.cpu }

@@ -18,24 +18,6 @@ const (
 	leastBudget = 32 << 20
 )
 
-// memory compares the resident memory with all records pending and with none.
-func (b *bench) memory(ctx context.Context) {
-	b.say("memory")
-	f := b.fixture(ctx)
-	defer f.close()
-	p := f.start(ctx, settings{budget: largeBudget})
-	none, n := p.usage(), float64(b.o.records)
-	size := b.fill(ctx, f.source, b.o.records, recipe{target: f.target, due: dueFar()}.make)
-	charged := p.awaitPending(ctx, b.o.records).Budget.Used
-	sleep(ctx, b.o.settle)
-	all := p.usage()
-	b.profileHeap(ctx, p, "memory")
-	b.say("  resident %d MiB with none, %d MiB with all, %d MiB at most", none.resident>>20, all.resident>>20, all.peak>>20)
-	b.report.add(valueFigure("memory: RSS per pending record with payload", wholeBytes, float64(all.resident-none.resident)/n).
-		detail("record size: %.0f, charged to the budget: %.0f", float64(size)/n, float64(charged)/n))
-	b.report.add(valueFigure("memory: peak RSS", mebibytes, float64(all.peak>>20)).detail("%d MiB with none pending, budget %s", none.resident>>20, largeBudget))
-}
-
 func mixedSize(number int) int {
 	if number%bigEvery == bigEvery-1 {
 		return bigValue

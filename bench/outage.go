@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -10,7 +11,7 @@ const largeRoundTrip = 30 * time.Millisecond
 
 var (
 	backlogNames = []string{
-		"outage", "outage-orders", "outage-due-order", "due-order-scattered", "due-order-sorted", "due-order-small", "first-start",
+		"outage", "outage-orders", "outage-due-order", "first-start",
 		"large-burst", "large-pairs", "many-targets", "many-targets-sidecar", "paused-targets", "missing-target",
 		"init-burst", "init-exactly-once", "init-outage",
 	}
@@ -169,4 +170,20 @@ func (b *bench) reportBacklogRuns(name string, current, earlier []backlogRun) {
 	peak := slices.Max(per(current, func(r backlogRun) float64 { return r.memory }))
 	b.report.judge(goalOverBudget, quotientFigure(name+": peak RSS / documented total", peak))
 	reportFaults(b.report, name, slices.Concat(earlier, current)...)
+}
+
+// overtaken counts the records that follow a later one in their partition. A key has the same partition in the source and the
+// target, so due order leaves none.
+func (d deliveries) overtaken() (n int) {
+	inLog := func(a, b delivery) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
+	}
+	latest := map[int32]int64{}
+	for _, r := range slices.SortedFunc(slices.Values(d), inLog) {
+		if r.due < latest[r.partition] {
+			n++
+		}
+		latest[r.partition] = max(latest[r.partition], r.due)
+	}
+	return n
 }

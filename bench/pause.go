@@ -20,7 +20,7 @@ type pausedRun struct {
 // paused measures the cost of a backlog of due records for a paused target: the lateness of another target, and memory. The
 // figures cover the first seconds after the backlog's due time, and the time after those.
 func (b *bench) paused(ctx context.Context) {
-	b = b.brief(3*b.o.window + briefDelays).withHalfLead().withExactProgress()
+	b = b.brief(3*b.o.window + briefDelays).withHalfLead()
 	without, with := alternate(b.o.longRuns(),
 		func(n int) pausedRun { return b.pausedOnce(ctx, 0, fmt.Sprintf("pause-baseline-%d", n)) },
 		func(n int) pausedRun { return b.pausedOnce(ctx, b.o.large, fmt.Sprintf("pause-%d", n)) })

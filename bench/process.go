@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -70,16 +68,14 @@ type process struct {
 	source  string // the source topic, and also the group id
 	brokers []string
 	config  func() string // returns the configuration, as YAML
-	exact   bool          // fail unless every partition stores its progress as exact offsets (see withExactProgress)
 	stopped bool
 }
 
 // process returns a scheduler for the fixture's source, configured but not started.
 func (f *fixture) process(s settings) *process {
 	b := f.b
-	p := &process{settings: s, source: f.source, brokers: b.cluster.brokers, exact: b.exact}
+	p := &process{settings: s, source: f.source, brokers: b.cluster.brokers}
 	p.Scheduler = proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, p.instanceID()), Detach: true}
-	p.logOrder = s.logOrder && knowsKey(b.o.bin, "overdue_order") // Builds without the key always use log order.
 	if s.ca != "" {
 		p.brokers = b.cluster.server.ListenerAddrs(tlsListener)
 	}
@@ -87,11 +83,6 @@ func (f *fixture) process(s settings) *process {
 	p.configure()
 	f.onClose(p.stop)
 	return p
-}
-
-// knowsKey reports whether a scheduler binary has a configuration key.
-func knowsKey(binary, key string) bool {
-	return bytes.Contains(must(exec.CommandContext(context.Background(), binary, "config", "default").Output()), []byte(key+":"))
 }
 
 // start starts a scheduler on the fixture's source, and waits until it has all partitions.
@@ -110,7 +101,7 @@ func (f *fixture) startWithDefaults(b *bench, name string, sources []string, dlq
 
 // startWith is like startWithDefaults, and appends more YAML to the configuration.
 func (f *fixture) startWith(b *bench, name string, sources []string, dlq, more string) *process {
-	p := &process{Scheduler: proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, name), Detach: true}, source: sources[0], exact: b.exact}
+	p := &process{Scheduler: proc.Scheduler{Binary: b.o.bin, Files: filepath.Join(b.dir, name), Detach: true}, source: sources[0]}
 	p.config = func() string {
 		return fmt.Sprintf("kafka: {brokers: [\"%s\"]}\ngroup: {id: %s}\nsources: [{topics: [%s], dead_letter_topic: %s}]\nhttp: {listen: %q, pprof: true}\n",
 			strings.Join(b.cluster.brokers, `", "`), p.source, strings.Join(sources, ", "), dlq, p.Addr) + more
@@ -200,24 +191,15 @@ func (p *process) start() {
 	check(p.Start("run"))
 }
 
-// stop shuts the scheduler down gracefully, if it is running. If p.exact is set, the measurement fails unless every partition
-// still stores its progress as exact offsets.
+// stop shuts the scheduler down gracefully, if it is running.
 func (p *process) stop() {
 	if p.Process == nil || p.stopped {
 		return
 	}
 	p.stopped = true
-	ctx, cancel := context.WithTimeout(context.Background(), stopWait)
-	defer cancel()
-	inexact := try(func() {
-		if p.exact && !must(p.status(ctx)).exact() {
-			check(fmt.Errorf("the scheduler did not keep exact progress, see %s", p.LogFile()))
-		}
-	})
 	if err := p.Stop(syscall.SIGTERM, stopWait); err != nil {
 		check(fmt.Errorf("stop the scheduler, see %s: %w", p.LogFile(), err))
 	}
-	check(inexact)
 }
 
 func (p *process) usage() usage { return must(usageOf(p.Pid())) }
@@ -254,12 +236,10 @@ func (p *process) awaitJoined(ctx context.Context) {
 	p.await(ctx, readyWait, fastPoll, "the partitions", func(s status) bool { return s.Health.Ready && len(s.Partitions) == all })
 }
 
-// awaitReady waits until the scheduler owns all partitions and, if p.exact is set, stores their progress as exact offsets.
+// awaitReady waits until the scheduler owns all partitions, and stores their progress as exact offsets.
 func (p *process) awaitReady(ctx context.Context) {
 	p.awaitJoined(ctx)
-	if p.exact {
-		p.await(ctx, readyWait, slowPoll, "exact progress in every partition", status.exact)
-	}
+	p.await(ctx, readyWait, slowPoll, "exact progress in every partition", status.exact)
 }
 
 func (p *process) awaitPending(ctx context.Context, n int) status {

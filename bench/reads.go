@@ -46,7 +46,7 @@ func (b *bench) reads(ctx context.Context, w readsRow) {
 	if w.limitsLateness() {
 		b.warmUpRefetches(ctx, w, brokers)
 	}
-	f := b.withExactProgress().fixture(ctx)
+	f := b.fixture(ctx)
 	defer f.close()
 	p := f.startForReads(ctx, w, brokers)
 	if w.overdue {
@@ -126,11 +126,6 @@ func (f *fixture) startForReads(ctx context.Context, w readsRow, brokers []strin
 	if w.cache {
 		s.cacheDir = must(os.MkdirTemp(f.b.dir, "cache-"))
 		s.cacheSize = w.cacheSize()
-	}
-	if w.sidecar {
-		s.cacheSize = sidecarCacheSize
-		s.inFlight = leastBudget / 4
-		s.precision = sidecarPrecision
 	}
 	if w.rate > 0 {
 		s.limits = fmt.Sprintf("[{topics: [%q], rate: %d}]", f.target, w.rate)

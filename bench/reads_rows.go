@@ -41,7 +41,6 @@ type readsRow struct {
 	compressed bool // the batches compress to about a tenth
 	ordered    bool // the records are due in log order, not at random
 	paused     bool // the target is resumed when all records are due
-	sidecar    bool // the cache's size, memory.max_in_flight and forward.precision are the sidecar's
 	simulated  bool // it runs under synctest, with batches of 1 MB
 
 	cache     bool

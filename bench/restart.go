@@ -43,7 +43,6 @@ func (b *bench) restartLarge(ctx context.Context) { b.restartAmong(ctx, 0) }
 func (b *bench) restartMixed(ctx context.Context) { b.restartAmong(ctx, b.o.far) }
 
 func (b *bench) restartAmong(ctx context.Context, done int) {
-	b = b.withExactProgress()
 	n, what := b.o.far, short(b.o.far)+" pending"
 	if done > 0 {
 		what += " among " + short(done) + " done"

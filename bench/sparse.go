@@ -29,7 +29,7 @@ var (
 // sparse counts what restarts and searches fetch from a source in which few records are pending. It counts the bytes at a proxy,
 // and compares the time of a restart with the earlier build's on a slower link.
 func (b *bench) sparse(ctx context.Context) {
-	f := &fixture{b: b.withExactProgress()}
+	f := &fixture{b: b}
 	defer f.close()
 	c := f.countedCluster(testkafka.WithOptimizer(), testkafka.WithHeap(heap))
 	c.sparseSearches(ctx)

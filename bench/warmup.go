@@ -53,7 +53,7 @@ func (b *bench) probeIdle(ctx context.Context) {
 // takes up to a fifth of two processors.
 func (b *bench) warmUpRefetches(ctx context.Context, w readsRow, brokers []string) {
 	b.say("  warm-up of the broker")
-	f := b.withExactProgress().fixture(ctx)
+	f := b.fixture(ctx)
 	defer f.close()
 	p := f.startForReads(ctx, w, brokers)
 	_, first := f.loadForReads(ctx, w, p)
