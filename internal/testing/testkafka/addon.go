@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testproc"
 )
 
 const addonPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
@@ -32,7 +34,7 @@ func addon(t testing.TB, name, version, dependencies string, mavenArgs ...string
 	require.NoError(t, err)
 	dir := filepath.Join(root, name+"-"+version)
 	classpath := filepath.Join(dir, "*")
-	lock, err := lockFile(dir+".lock", syscall.LOCK_EX)
+	lock, err := testproc.LockFile(dir+".lock", syscall.LOCK_EX)
 	require.NoError(t, err)
 	defer func() { _ = lock.Close() }() // Closing unlocks; nothing was written.
 	if _, err := os.Stat(dir); err == nil {

@@ -66,13 +66,18 @@ func needLaunch(t testing.TB, version string) {
 	}
 }
 
-// skip skips the test and lists it in the file named by $TEST_UNPROVEN. That file is printed at the end of the test run.
-// With EnvRequiredVersion, it fails the test instead.
+// skip is like Unproven. With EnvRequiredVersion, it fails the test instead.
 func skip(t testing.TB, why string) {
 	t.Helper()
 	if want := os.Getenv(EnvRequiredVersion); want != "" {
 		t.Fatalf("%s is %s, but %s", EnvRequiredVersion, want, why)
 	}
+	Unproven(t, why)
+}
+
+// Unproven skips the test and lists it in the file named by $TEST_UNPROVEN. That file is printed at the end of the test run.
+func Unproven(t testing.TB, why string) {
+	t.Helper()
 	if file := os.Getenv(EnvUnproven); file != "" {
 		if err := appendLine(file, t.Name()+": "+why); err != nil {
 			t.Fatal(err)

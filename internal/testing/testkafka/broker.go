@@ -19,11 +19,7 @@ import (
 type Endpoint interface{ Addrs() []string }
 
 // Only returns an endpoint with the address of one node, so that a client must learn the others from that node.
-func Only(e Endpoint, node int32) Endpoint { return address(e.Addrs()[node]) }
-
-type address string
-
-func (a address) Addrs() []string { return []string{string(a)} }
+func Only(e Endpoint, node int32) Endpoint { return Addrs{e.Addrs()[node]} }
 
 // Broker is the interface that the embedded broker and Apache Kafka share. Its methods fail the test on an error.
 // They return once every node's metadata shows the change and the leaders serve any new partitions.

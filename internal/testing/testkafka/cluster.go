@@ -223,29 +223,17 @@ func (c *Cluster) Restart(nodes ...int32) {
 	require.NoError(c.t, c.server.restart(again...))
 }
 
-// Stop freezes the node with SIGSTOP: the kernel still accepts connections and requests
+// Freeze suspends the node with SIGSTOP: the kernel still accepts connections and requests
 // for it, and nothing is answered.
-func (c *Cluster) Stop(node int32) {
+func (c *Cluster) Freeze(node int32) {
 	c.t.Helper()
 	c.node(node).freeze()
 }
 
-// Cont resumes a node after Stop, with SIGCONT.
-func (c *Cluster) Cont(node int32) {
-	c.t.Helper()
-	c.node(node).thaw()
-}
-
-// Freeze suspends the node with SIGSTOP. It is an alias of Stop that implements the interface Nodes.
-func (c *Cluster) Freeze(node int32) {
-	c.t.Helper()
-	c.Stop(node)
-}
-
-// Thaw resumes a frozen node. It is an alias of Cont that implements the interface Nodes.
+// Thaw resumes a node after Freeze, with SIGCONT.
 func (c *Cluster) Thaw(node int32) {
 	c.t.Helper()
-	c.Cont(node)
+	c.node(node).thaw()
 }
 
 // own returns the server for fault injection. It fails the test if other tests share the broker, because faults would disturb

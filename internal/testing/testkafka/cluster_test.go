@@ -59,9 +59,9 @@ func TestDedicatedBrokerRecoversFromInjectedFaults(t *testing.T) {
 		requireRecords(t, c, topic, 1)
 	})
 	t.Run("stop and cont", func(t *testing.T) {
-		c.Stop(0)
+		c.Freeze(0)
 		requireSilent(t, c, topic)
-		c.Cont(0)
+		c.Thaw(0)
 		requireRecords(t, c, topic, 1)
 	})
 	t.Run("kill and restart", func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestTopicCanBeCreatedOnJustResumedNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, WithBrokers(3))
 	away := int32(2)
-	c.Stop(away)
+	c.Freeze(away)
 	topic := UniqueName(t)
 	c.ask(func(ctx context.Context, a *admin) error {
 		return a.agree(ctx, func(node kmsg.Requestor) error {
@@ -98,7 +98,7 @@ func TestTopicCanBeCreatedOnJustResumedNode(t *testing.T) {
 		})
 	})
 
-	c.Cont(away)
+	c.Thaw(away)
 	c.CreateTopicOn(topic, [][]int32{{away}}, nil)
 
 	require.Equal(t, away, c.Leader(topic, 0))

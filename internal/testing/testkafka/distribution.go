@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"delay-scheduler/internal/testing/testproc"
 )
 
 // distribution is one version of Apache Kafka in the user's cache, ready to start. Its directory exists only if it
@@ -47,7 +49,7 @@ func fetchDistribution(version string) (*distribution, error) {
 		return nil, err
 	}
 	dir := filepath.Join(root, "kafka-"+version)
-	lock, err := lockFile(dir+".lock", syscall.LOCK_EX)
+	lock, err := testproc.LockFile(dir+".lock", syscall.LOCK_EX)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package testkafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -68,9 +69,8 @@ func (a *admin) moveOffsets(ctx context.Context, group string, away int32) error
 	})
 	var request kadm.AlterPartitionAssignmentsReq
 	request.Assign(offsetsTopic, partition, replicas)
-	if resp, err := a.AlterPartitionAssignments(ctx, request); err != nil {
-		return fmt.Errorf("prefer %v for %s/%d: %w", replicas, offsetsTopic, partition, err)
-	} else if err := resp.Error(); err != nil {
+	resp, err := a.AlterPartitionAssignments(ctx, request)
+	if err := cmp.Or(err, resp.Error()); err != nil {
 		return fmt.Errorf("prefer %v for %s/%d: %w", replicas, offsetsTopic, partition, err)
 	}
 	if err := a.awaitReplicas(ctx, offsetsTopic, partition, replicas); err != nil {

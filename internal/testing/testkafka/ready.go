@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"delay-scheduler/internal/base/wait"
 )
 
 const readyInterval = 25 * time.Millisecond
@@ -117,10 +119,8 @@ func (s *Server) AwaitTransactions() error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, readyInterval) {
 			return fmt.Errorf("wait for a transaction coordinator: %w", err)
-		case <-time.After(readyInterval):
 		}
 	}
 }

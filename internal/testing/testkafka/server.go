@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"delay-scheduler/internal/testing/testproc"
 )
 
 // Server is a running Apache Kafka that is independent of any test. Start and Shared wrap it in a Cluster, and
@@ -16,7 +18,7 @@ type Server struct {
 	settings     settings
 	nodes        []*node
 	zooKeeper    *zooKeeper // nil with KRaft
-	workdir      *workdir
+	workdir      *testproc.Workdir
 	secrets      *secrets // nil: nothing is secured
 	closeOnce    sync.Once
 }
@@ -59,7 +61,7 @@ func launchOn(d *distribution, s settings, start func(*node) error) (*Server, er
 }
 
 func newServer(d *distribution, s settings) (*Server, error) {
-	dir, err := newWorkdir()
+	dir, err := testproc.NewWorkdir("delay-scheduler-kafka-")
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +72,12 @@ func newServer(d *distribution, s settings) (*Server, error) {
 		}
 	}
 	if usesZooKeeper(s.version) {
-		if server.zooKeeper, err = newZooKeeper(dir.path); err != nil {
+		if server.zooKeeper, err = newZooKeeper(dir.Path); err != nil {
 			return nil, errors.Join(err, server.Close())
 		}
 	}
 	for id := range s.brokers {
-		n, err := newNode(int32(id), dir.path, s)
+		n, err := newNode(int32(id), dir.Path, s)
 		if err != nil {
 			return nil, errors.Join(err, server.Close())
 		}
@@ -176,7 +178,7 @@ func (s *Server) Close() error {
 		if s.zooKeeper != nil {
 			s.zooKeeper.close()
 		}
-		err = s.workdir.remove()
+		err = s.workdir.Remove()
 	})
 	return err
 }

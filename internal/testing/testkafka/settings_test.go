@@ -64,24 +64,6 @@ func TestUniqueNameReturnsDistinctLegalTopicNames(t *testing.T) {
 	})
 }
 
-func TestOnlyTempDirsOfDeadProcessesAreRemoved(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
-	used, err := newWorkdir()
-	require.NoError(t, err)
-	left, err := newWorkdir()
-	require.NoError(t, err)
-	require.NoError(t, left.lock.Close()) // Release the lock, as the kernel does when a process is killed.
-
-	fresh, err := newWorkdir()
-
-	require.NoError(t, err)
-	require.NoDirExists(t, left.path)
-	require.DirExists(t, used.path)
-	require.DirExists(t, fresh.path)
-	require.NoError(t, used.remove())
-	require.NoError(t, fresh.remove())
-}
-
 func TestGroupMapsToSameConsumerOffsetsPartitionAsInKafka(t *testing.T) {
 	for group, hash := range map[string]int32{ // The absolute value of Java's "...".hashCode().
 		"":                   0,

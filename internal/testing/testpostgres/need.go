@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -109,25 +108,7 @@ func missing(t testing.TB, why error) {
 	if os.Getenv(EnvRequired) == "required" {
 		t.Fatal(why)
 	}
-	if file := os.Getenv(testkafka.EnvUnproven); file != "" {
-		if err := appendLine(file, t.Name()+": "+why.Error()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Skip("not proven here: " + why.Error())
-}
-
-// appendLine appends a line to a file in one write, so that lines from concurrent test processes do not mix.
-func appendLine(path, line string) error {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return fmt.Errorf("note what was not proven: %w", err)
-	}
-	if _, err := file.WriteString(strings.ReplaceAll(line, "\n", " ") + "\n"); err != nil {
-		_ = file.Close() // The write error is the one to report.
-		return fmt.Errorf("note what was not proven: %w", err)
-	}
-	return file.Close()
+	testkafka.Unproven(t, why.Error())
 }
 
 // Own starts a PostgreSQL server for this test alone, so the test may change database roles. If no server can

@@ -7,15 +7,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"delay-scheduler/internal/testing/testproc"
 )
 
 // Replica starts a read-only standby from a base backup of the server. It receives no later writes, and ends with the test.
 func (s *Server) Replica(t testing.TB) *Server {
 	t.Helper()
-	r := &Server{programs: s.programs, owner: s.owner}
-	require.NoError(t, r.makeDir())
-	t.Cleanup(func() { require.NoError(t, r.remove()) })
-	require.NoError(t, r.owner.give(r.dir))
+	dir, err := testproc.NewWorkdir(dirPrefix)
+	require.NoError(t, err)
+	r := &Server{programs: s.programs, owner: s.owner, dir: dir}
+	t.Cleanup(func() { require.NoError(t, dir.Remove()) })
+	require.NoError(t, r.owner.give(dir.Path))
 	output, err := r.command("pg_basebackup", "-d", s.URL(), "-D", r.data(), "--checkpoint=fast", "--no-sync").CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	signal := filepath.Join(r.data(), "standby.signal")

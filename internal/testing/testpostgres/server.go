@@ -21,11 +21,12 @@ import (
 // Password is the password of the user postgres. It must never appear in a log or an error message.
 const Password = "s3cret-of-the-test"
 
+const dirPrefix = "delay-scheduler-postgres-"
+
 // Server is a PostgreSQL server with its own data directory. It is not safe for concurrent use.
 type Server struct {
 	programs string // the directory of initdb and postgres
-	dir      string
-	lock     *os.File // marks the directory as in use; the kernel releases it if this process is killed
+	dir      *testproc.Workdir
 	owner    *owner
 	port     int
 	process  *testproc.Process
@@ -41,14 +42,15 @@ func Launch() (*Server, error) {
 	if s.owner, err = findOwner(); err != nil {
 		return nil, err
 	}
-	if err = s.makeDir(); err == nil {
-		err = s.create()
+	if s.dir, err = testproc.NewWorkdir(dirPrefix); err != nil {
+		return nil, err
 	}
+	err = s.create()
 	if err == nil {
 		err = s.Start()
 	}
 	if err != nil {
-		return nil, errors.Join(err, s.remove())
+		return nil, errors.Join(err, s.dir.Remove())
 	}
 	return s, nil
 }
@@ -68,11 +70,11 @@ func findPrograms() (string, error) {
 }
 
 func (s *Server) create() error {
-	password := filepath.Join(s.dir, "password")
+	password := filepath.Join(s.dir.Path, "password")
 	if err := os.WriteFile(password, []byte(Password), 0o600); err != nil {
 		return fmt.Errorf("write a password: %w", err)
 	}
-	for _, path := range []string{s.dir, password} {
+	for _, path := range []string{s.dir.Path, password} {
 		if err := s.owner.give(path); err != nil {
 			return err
 		}
@@ -85,12 +87,12 @@ func (s *Server) create() error {
 	return nil
 }
 
-func (s *Server) data() string { return filepath.Join(s.dir, "data") }
+func (s *Server) data() string { return filepath.Join(s.dir.Path, "data") }
 
 // command returns a PostgreSQL command that runs as s.owner, because PostgreSQL refuses to run as root.
 func (s *Server) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(context.Background(), filepath.Join(s.programs, name), args...)
-	cmd.Dir = s.dir
+	cmd.Dir = s.dir.Path
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: s.owner.credential()}
 	testproc.DieWithParent(cmd)
 	return cmd
@@ -113,12 +115,12 @@ func (s *Server) Start() error {
 }
 
 func (s *Server) startAt(port int) error {
-	process, err := testproc.Start(s.command("postgres", "-D", s.data(), "-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", ""), s.dir+"/output")
+	process, err := testproc.Start(s.command("postgres", "-D", s.data(), "-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", ""), s.dir.Path+"/output")
 	if err != nil {
 		return err
 	}
 	s.process = process
-	if err := ready(process, address(port), s.dir+"/output"); err != nil {
+	if err := ready(process, address(port), s.dir.Path+"/output"); err != nil {
 		return errors.Join(err, s.Stop())
 	}
 	s.port = port
@@ -171,7 +173,7 @@ func (s *Server) UseTLS(cert, key []byte) error {
 }
 
 // Log returns the server's output.
-func (s *Server) Log() ([]byte, error) { return os.ReadFile(s.dir + "/output") }
+func (s *Server) Log() ([]byte, error) { return os.ReadFile(s.dir.Path + "/output") }
 
 // Stop shuts the server down. It closes connections and rolls back open transactions.
 func (s *Server) Stop() error { return s.end(syscall.SIGINT) }
@@ -191,4 +193,4 @@ func (s *Server) end(signal syscall.Signal) error {
 }
 
 // Close stops the server and removes its files.
-func (s *Server) Close() error { return errors.Join(s.Stop(), s.remove()) }
+func (s *Server) Close() error { return errors.Join(s.Stop(), s.dir.Remove()) }
