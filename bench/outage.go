@@ -30,7 +30,6 @@ type backlogRun struct {
 	first        float64 // seconds until the first append
 	again        float64 // bytes refetched / delivered
 	memory       float64 // peak RSS / documented total
-	peak         float64 // RSS in MiB
 	overtaken    int     // see deliveries.overtaken
 }
 
@@ -128,8 +127,8 @@ func (f *fixture) finishBacklog(ctx context.Context, p *process, name string, be
 	first, last := delivered.appendSpan()
 	r := backlogRun{
 		faults: delivered.faults(n), seconds: last.Sub(began).Seconds(), cpu: used.cpu.Seconds(),
-		again:  metrics[refetchedBytes] / float64(size),
-		memory: float64(used.peak) / float64(documented), peak: float64(used.peak >> 20),
+		again:     metrics[refetchedBytes] / float64(size),
+		memory:    float64(used.peak) / float64(documented),
 		overtaken: sum(per(byTarget, deliveries.overtaken)), first: first.Sub(began).Seconds(),
 	}
 	b.say("%s: %.1f s, the first after %.1f s, %.1f s of CPU time, %.2f again, %d of %d MiB",
