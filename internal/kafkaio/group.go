@@ -43,9 +43,6 @@ type Claim struct {
 	KeptFor time.Duration
 	// Epoch is the leader epoch of the commit.
 	Epoch offset.Epoch
-	// OtherGroup names another scheduler group that has read the partition while our group has no commit for it. That group may have
-	// delivered the overdue records, so they wait for an operator's decision.
-	OtherGroup string
 	// Traces are the signs of earlier deliveries beside the commit. It may be nil.
 	Traces *evidence.Traces
 }

@@ -15,7 +15,6 @@ import (
 	"delay-scheduler/internal/base/wait"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
-	"delay-scheduler/internal/offset/evidence"
 )
 
 // ErrFencedInstance means that another process has joined with our instance id.
@@ -43,7 +42,6 @@ type Group struct {
 	client    *saramaClient
 	committer *committer
 	view      coordinatorView
-	lookups   []evidence.Lookup
 	status    statusTracker
 
 	// handlerMu serializes calls to the handler and guards the fields below.
@@ -94,7 +92,6 @@ func New(o Options, h kafkaio.Handler, log *zap.Logger, reg prometheus.Registere
 	}
 	client.strategy.divideTopics = o.DivideTopics
 	g.client = client
-	g.lookups = g.claimLookups()
 	g.status.lastResponse = client.coordinator.LastResponse
 	g.committer = &committer{
 		coordinator: &connection.Coordinator{Handle: o.Open(connection.Delivery), Key: o.ID, Own: o.Config("commit")},

@@ -124,7 +124,7 @@ func (g *Group) claims(ctx context.Context, assigned map[string][]int32) ([]kafk
 		c := kafkaio.Claim{Topic: p.Topic, Partition: p.Partition, TopicID: state.ID, Committed: at.Offset, Metadata: at.Metadata, Epoch: at.Epoch}
 		claims = append(claims, c)
 	}
-	return claims, g.addFacts(ctx, claims)
+	return claims, g.addKeptFor(ctx, claims)
 }
 
 // reportSetupError ignores a request that the next rebalance or a stop has cancelled.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/IBM/sarama"
 
-	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/offset"
 )
@@ -69,13 +68,6 @@ type Options struct {
 	Joined func()
 	// OmitKeptFor leaves Claim.KeptFor at 0, so that no assignment waits for the brokers' settings.
 	OmitKeptFor bool
-	// FindOtherGroups makes the member check whether another scheduler group has read an assigned partition.
-	// Claim.Traces has those groups' commits. If the partition has no commit, Claim.OtherGroup names one of them.
-	// All partitions wait for it, which scheduler.Options.Lookups avoids.
-	FindOtherGroups bool
-	// FindCheckpoints, if set, is called before each assignment to add what the progress topic knows to each Claim.Traces. All
-	// partitions wait for it.
-	FindCheckpoints func(ctx context.Context, claims []kafkaio.Claim)
 	// ExactlyOnce, if set, makes every offset commit a transaction. The Group's sessions then implement kafkaio.Transactor.
 	ExactlyOnce Transactions
 	// Variant, if set, lets the members see from each other's commits that they are alive. A member then keeps its partitions while

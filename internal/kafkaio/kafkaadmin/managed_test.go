@@ -158,7 +158,7 @@ func TestClosedConnectionMeansUnsupportedOnlyIfItRecurs(t *testing.T) {
 func TestSearchForOtherGroupsOutlastsThrottling(t *testing.T) {
 	b, _ := onEventHubs(t)
 	b.CreateTopic("a", 1, nil)
-	commitAs(t, b, "a", map[string]string{"first": metadataWithFingerprint(1)})
+	admin := commitAs(t, b, "a", map[string]string{"first": metadataWithFingerprint(1)})
 	throttled := 0
 	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
@@ -167,7 +167,5 @@ func TestSearchForOtherGroupsOutlastsThrottling(t *testing.T) {
 		throttled++
 		return resp, nil, throttled <= 3
 	})
-	o := groupOptions(b, "second", "a")
-	o.FindOtherGroups = true
-	require.Equal(t, "first", startMember(t, o).awaitClaims(1)[0].OtherGroup)
+	require.Equal(t, map[connection.TopicPartition]string{{Topic: "a"}: "first"}, otherGroupsOf(t, admin, "second", "a"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/zap"
 
+	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/group"
 	"delay-scheduler/internal/offset"
@@ -94,7 +95,7 @@ func TestSearchForSchedulerGroupsBatchesOffsetFetches(t *testing.T) {
 func TestMemberDetectsCommitsOfOtherSchedulerGroup(t *testing.T) {
 	b := testkafka.Fake(t, kfake.SeedTopics(2, "new", "candidate", "committed"))
 	ours := metadataWithFingerprint(1)
-	commitAs(t, b, "new", map[string]string{"first": ours})
+	admin := commitAs(t, b, "new", map[string]string{"first": ours})
 	commitAs(t, b, "candidate", map[string]string{"first": ours, "second": offset.Candidate})
 	commitAs(t, b, "committed", map[string]string{"first": ours, "second": ours})
 	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) { // for one request only
@@ -102,17 +103,28 @@ func TestMemberDetectsCommitsOfOtherSchedulerGroup(t *testing.T) {
 		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		return resp, nil, true
 	})
-	o := groupOptions(b, "second", "new", "candidate", "committed")
-	o.FindOtherGroups = true
-	m := startMember(t, o)
+	others := otherGroupsOf(t, admin, "second", "new", "candidate", "committed")
+	require.Equal(t, map[connection.TopicPartition]string{{Topic: "new"}: "first", {Topic: "candidate"}: "first", {Topic: "committed"}: "first"}, others)
+}
 
-	marked := map[connection.TopicPartition]string{}
-	for _, c := range m.awaitClaims(6) {
-		if c.OtherGroup != "" {
-			marked[connection.TopicPartition{Topic: c.Topic, Partition: c.Partition}] = c.OtherGroup
+// otherGroupsOf runs the lookup that a member makes at its start, for the first two partitions of each topic.
+func otherGroupsOf(t *testing.T, admin *Admin, own string, topics ...string) map[connection.TopicPartition]string {
+	t.Helper()
+	var partitions []evidence.Partition
+	for _, topic := range topics {
+		partitions = append(partitions, evidence.Partition{Topic: topic}, evidence.Partition{Topic: topic, ID: 1})
+	}
+	search := admin.OtherGroupsLookup(own, zap.NewNop()).Begin(partitions)
+	require.NoError(t, lookup.Run(t.Context(), search.Continue, func(error) {}))
+	others := map[connection.TopicPartition]string{}
+	for _, p := range partitions {
+		var facts evidence.Facts
+		search.AddTo(&facts, p, nil)
+		for _, other := range facts.Others {
+			others[connection.TopicPartition{Topic: p.Topic, Partition: p.ID}] += other.Group
 		}
 	}
-	require.Equal(t, map[connection.TopicPartition]string{{Topic: "new", Partition: 0}: "first", {Topic: "candidate", Partition: 0}: "first"}, marked)
+	return others
 }
 
 func TestSearchForGroupsContinuesAfterFailuresButNotAfterRefusals(t *testing.T) {
