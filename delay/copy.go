@@ -97,11 +97,7 @@ func copyOf(rec *Record, topicID [16]byte, held bool) Outgoing {
 
 // record builds a copy of a pending record: rec's key and value, the given headers, and c as the delay-carry header.
 func (c Copy) record(rec *Record, headers []Header) Outgoing {
-	size := len(rec.Key) + len(rec.Value) + maxCarry
-	for _, h := range headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	buf := make([]byte, 0, size)
+	buf := make([]byte, 0, len(rec.Key)+len(rec.Value)+HeaderBytes(headers)+maxCarry)
 	own := func(b []byte) []byte {
 		if b == nil {
 			return nil

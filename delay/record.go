@@ -126,3 +126,11 @@ func ReadTime(name string, v []byte) (int64, *Refusal) {
 	}
 	return at, ref
 }
+
+// HeaderBytes returns the size of the headers' keys and values.
+func HeaderBytes(headers []Header) (n int) {
+	for i := range headers {
+		n += len(headers[i].Key) + len(headers[i].Value)
+	}
+	return n
+}

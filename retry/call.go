@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/internal/base/wait"
 )
 
@@ -126,7 +127,7 @@ func hangFault(after time.Duration) *fault {
 // handle calls the handler, and returns nil or the classified failure. It recovers panics in the handler,
 // in a Rule, and in the methods of the returned error, which may be a typed nil pointer.
 func handle(parent context.Context, o *ConsumerOptions, h Handler, rec *delay.Record, deadline time.Time) (failed *fault) {
-	c := &call{callContext: callContext{parent: parent, deadline: deadline}, rec: copyRecord(rec)}
+	c := &call{callContext: callContext{parent: parent, deadline: deadline}, rec: clone.Record(rec)}
 	defer func() {
 		c.finish()
 		if v := recover(); v != nil {

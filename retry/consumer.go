@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/offset"
 )
@@ -588,35 +589,6 @@ const taskBytes = 512
 
 // cloneRecord returns a deep copy of a record, and its size in memory.
 func cloneRecord(rec *delay.Record) (*delay.Record, int64) {
-	c := copyRecord(rec)
-	return &c, int64(payloadSize(rec)) + taskBytes + int64(len(rec.Headers))*48
-}
-
-func payloadSize(rec *delay.Record) int {
-	size := len(rec.Key) + len(rec.Value)
-	for i := range rec.Headers {
-		size += len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
-	}
-	return size
-}
-
-// copyRecord returns a record that shares no memory with rec.
-func copyRecord(rec *delay.Record) delay.Record {
-	buffer := make([]byte, 0, payloadSize(rec))
-	take := func(b []byte) []byte {
-		if b == nil {
-			return nil
-		}
-		from := len(buffer)
-		buffer = append(buffer, b...)
-		return buffer[from:len(buffer):len(buffer)]
-	}
-	c := *rec
-	c.Key = take(rec.Key)
-	c.Value = take(rec.Value)
-	c.Headers = slices.Clone(rec.Headers)
-	for i, h := range rec.Headers {
-		c.Headers[i] = delay.Header{Key: take(h.Key), Value: take(h.Value)}
-	}
-	return c
+	payload := len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers)
+	return new(clone.Record(rec)), int64(payload) + taskBytes + int64(len(rec.Headers))*48
 }

@@ -67,17 +67,10 @@ func (p *statusPage) problem(d verdict.ProblemDocument) {
 		rest = append(rest, "and "+human.Count(d.More)+" more")
 	}
 	if len(unnamed) > 0 {
-		rest = append(rest, "on "+someNames(unnamed))
+		rest = append(rest, "on "+human.List(unnamed, statusNames))
 	}
 	p.paragraph("  ", strings.Join(rest, ", also "))
 	p.paragraph("  ", "fix: "+d.Remedy)
-}
-
-func someNames(names []string) string {
-	if len(names) > statusNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:statusNames], ", "), len(names)-statusNames)
-	}
-	return strings.Join(names, ", ")
 }
 
 func (p *statusPage) figures(d *verdict.Document) {
@@ -182,9 +175,9 @@ func (p *statusPage) targets(d *verdict.Document) {
 // targetNotes returns the lines that follow a target's row in a table.
 func targetNotes(s targets.Status, now time.Time) (notes []string) {
 	if len(s.FailingOn) > 0 {
-		note := "fails on " + someNames(s.FailingOn)
+		note := "fails on " + human.List(s.FailingOn, statusNames)
 		if len(s.Partitions) > 0 {
-			note += ", in partition " + someNames(s.Partitions)
+			note += ", in partition " + human.List(s.Partitions, statusNames)
 		}
 		notes = append(notes, note)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/human"
 	"delay-scheduler/service/cluster/state"
 )
 
@@ -109,12 +110,7 @@ func (e *edit) warnings(r Request, pause bool, pauses state.Pauses) []string {
 }
 
 // Names joins topic names for a message, and counts those beyond the first few.
-func Names(topics []string) string {
-	if n := len(topics) - maxNamed; n > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(topics[:maxNamed], ", "), n)
-	}
-	return strings.Join(topics, ", ")
-}
+func Names(topics []string) string { return human.List(topics, maxNamed) }
 
 // refuses returns why a topic cannot be paused, or "" if it can. A pause is refused if it would not stop any writes.
 func (c catalog) refuses(topic string) string {

@@ -5,7 +5,8 @@ package acl
 import (
 	"errors"
 	"fmt"
-	"strings"
+
+	"delay-scheduler/internal/base/human"
 )
 
 // ErrDenied means that an ACL is missing. Package kafka exports it as ErrForbidden.
@@ -45,12 +46,8 @@ func Missing(operation, kind string, names ...string) error {
 
 // Name adds the ACL to grant to an error that wraps ErrDenied.
 func Name(denied error, operation, kind string, names ...string) error {
-	list := strings.Join(names[:min(len(names), maxNames)], ", ")
-	if more := len(names) - maxNames; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
-	}
 	if len(names) > 1 {
 		kind += "s"
 	}
-	return fmt.Errorf("%w: grant %s on %s %s", denied, operation, kind, list)
+	return fmt.Errorf("%w: grant %s on %s %s", denied, operation, kind, human.List(names, maxNames))
 }

@@ -3,6 +3,13 @@ package clone
 
 import "delay-scheduler/delay"
 
+// Record returns a deep copy of one record.
+func Record(rec *delay.Record) delay.Record {
+	bytes := len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers)
+	c := copier{buffer: make([]byte, 0, bytes), headers: make([]delay.Header, 0, len(rec.Headers))}
+	return c.record(*rec)
+}
+
 // Records returns a deep copy of the records, which no longer points into any fetch response. All bytes share one new
 // buffer.
 func Records(records []delay.Record) []delay.Record {
@@ -13,25 +20,13 @@ func Records(records []delay.Record) []delay.Record {
 	headers := 0
 	for i := range records {
 		r := &records[i]
-		bytes += len(r.Key) + len(r.Value)
+		bytes += len(r.Key) + len(r.Value) + delay.HeaderBytes(r.Headers)
 		headers += len(r.Headers)
-		for _, h := range r.Headers {
-			bytes += len(h.Key) + len(h.Value)
-		}
 	}
 	c := copier{buffer: make([]byte, 0, bytes), headers: make([]delay.Header, 0, headers)}
 	copies := make([]delay.Record, len(records))
 	for i, r := range records {
-		r.Key = c.bytes(r.Key)
-		r.Value = c.bytes(r.Value)
-		start := len(c.headers)
-		for _, h := range r.Headers {
-			c.headers = append(c.headers, delay.Header{Key: c.bytes(h.Key), Value: c.bytes(h.Value)})
-		}
-		if r.Headers != nil {
-			r.Headers = c.headers[start:len(c.headers):len(c.headers)]
-		}
-		copies[i] = r
+		copies[i] = c.record(r)
 	}
 	return copies
 }
@@ -41,6 +36,19 @@ func Records(records []delay.Record) []delay.Record {
 type copier struct {
 	buffer  []byte
 	headers []delay.Header
+}
+
+func (c *copier) record(r delay.Record) delay.Record {
+	r.Key = c.bytes(r.Key)
+	r.Value = c.bytes(r.Value)
+	start := len(c.headers)
+	for _, h := range r.Headers {
+		c.headers = append(c.headers, delay.Header{Key: c.bytes(h.Key), Value: c.bytes(h.Value)})
+	}
+	if r.Headers != nil {
+		r.Headers = c.headers[start:len(c.headers):len(c.headers)]
+	}
+	return r
 }
 
 // bytes returns a copy of b, and keeps the difference between nil and empty.

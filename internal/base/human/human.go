@@ -2,6 +2,7 @@
 package human
 
 import (
+	"fmt"
 	"math"
 	"reflect"
 	"strconv"
@@ -124,4 +125,12 @@ func Relative(d time.Duration) string {
 		return Duration(d) + " ago"
 	}
 	return "now"
+}
+
+// List joins the first few names, and counts the rest.
+func List(names []string, few int) string {
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+	}
+	return strings.Join(names, ", ")
 }

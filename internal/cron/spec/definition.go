@@ -92,11 +92,7 @@ const ClockKey = "\x00delay-scheduler-clock"
 
 // Size returns the bytes that the schedule counts against schedules.max_bytes.
 func (d *Definition) Size() int {
-	n := len(d.Name) + len(d.Target) + len(d.Value)
-	for _, h := range d.Headers {
-		n += len(h.Key) + len(h.Value)
-	}
-	return n
+	return len(d.Name) + len(d.Target) + len(d.Value) + delay.HeaderBytes(d.Headers)
 }
 
 // Run returns the delayed record of one run, for the source topic. It shares memory with d.

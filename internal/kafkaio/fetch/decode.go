@@ -185,11 +185,8 @@ func (d *decoder) appendRecords(b *batch) (next int64, err error) {
 func payloadBytes(records []delay.Record) (n int) {
 	headers := 0
 	for i := range records {
-		n += len(records[i].Key) + len(records[i].Value)
+		n += len(records[i].Key) + len(records[i].Value) + delay.HeaderBytes(records[i].Headers)
 		headers += len(records[i].Headers)
-		for _, h := range records[i].Headers {
-			n += len(h.Key) + len(h.Value)
-		}
 	}
 	return max(n, headers*minHeaderBytes)
 }

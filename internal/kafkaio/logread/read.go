@@ -1,5 +1,4 @@
-// Package logread has helpers for reading a partition's records outside the scheduler's own partition loop. The types that it
-// works on, such as kafkaio.Stream, are public API and therefore stay in package scheduler.
+// Package logread has helpers for reading a partition's records outside the scheduler's own partition loop.
 package logread
 
 import (

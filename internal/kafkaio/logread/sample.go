@@ -24,10 +24,7 @@ func Sample(ctx context.Context, s kafkaio.Stream, yield func(*delay.Record)) er
 		for i := range b.Records {
 			rec := &b.Records[i]
 			yield(rec)
-			size += len(rec.Key) + len(rec.Value)
-			for _, h := range rec.Headers {
-				size += len(h.Key) + len(h.Value)
-			}
+			size += len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers)
 			if size >= sampleBytes {
 				return nil
 			}

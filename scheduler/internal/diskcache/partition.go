@@ -453,11 +453,8 @@ const (
 var byteOrder = binary.LittleEndian
 
 func storedSize(rec *delay.Record) int {
-	n := fieldsAt + 2*lengthBytes + len(rec.Key) + len(rec.Value)
-	for i := range rec.Headers {
-		n += 2*lengthBytes + len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
-	}
-	return n
+	lengths := 2 * lengthBytes * (1 + len(rec.Headers))
+	return fieldsAt + lengths + len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers)
 }
 
 func appendRecord(b []byte, rec *delay.Record) []byte {

@@ -91,11 +91,7 @@ func (s *Store) RecordBytes() int64 { return s.mem.average }
 // PayloadSize estimates the size of a record's payload in the store, without packing it.
 func PayloadSize(rec *delay.Record) int {
 	const lengthBytes = 2 // of a header's key and value
-	size := len(rec.Key) + len(rec.Value)
-	for i := range rec.Headers {
-		size += lengthBytes + len(rec.Headers[i].Key) + len(rec.Headers[i].Value)
-	}
-	return size
+	return len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers) + lengthBytes*len(rec.Headers)
 }
 
 // Restore gives a record its refetched payload. w identifies the record; if that is already due, w needs only its Offset.

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"delay-scheduler/internal/base/human"
 )
 
 const day = 24 * time.Hour
@@ -47,12 +49,7 @@ func size(n int64) string {
 const maxNames = 5
 
 // listNames joins the first maxNames names and counts the rest.
-func listNames(names []string) string {
-	if len(names) > maxNames {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return strings.Join(names, ", ")
-}
+func listNames(names []string) string { return human.List(names, maxNames) }
 
 // listPartitions is like listNames for partition numbers, which it sorts.
 func listPartitions(partitions []int32) string {

@@ -107,10 +107,7 @@ func (s *Sender) Close(ctx context.Context) error {
 func Payload(records []delay.Outgoing) (n int64) {
 	for i := range records {
 		r := &records[i]
-		n += int64(len(r.Key) + len(r.Value))
-		for _, h := range r.Headers {
-			n += int64(len(h.Key) + len(h.Value))
-		}
+		n += int64(len(r.Key) + len(r.Value) + delay.HeaderBytes(r.Headers))
 	}
 	return n
 }

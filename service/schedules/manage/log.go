@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"unique"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
@@ -198,7 +198,7 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 		if o.KeptPause {
 			inForce.Headers = p.ledger.Repair(name, &o.Definition).Headers
 		}
-		v.record = clone(&inForce)
+		v.record = new(clone.Record(&inForce))
 	}
 	v.unchangedFrom = rec.Offset
 	if repeats(old.record, v.record) {
@@ -249,17 +249,6 @@ func (s *Service) read(ctx context.Context, topic string, partition int32, from,
 		}
 	}
 	return fmt.Errorf("read %s/%d: %w", topic, partition, logread.ErrEnd)
-}
-
-func clone(rec *delay.Record) *delay.Record {
-	c := *rec
-	c.Key = bytes.Clone(rec.Key)
-	c.Value = bytes.Clone(rec.Value)
-	c.Headers = make([]delay.Header, len(rec.Headers))
-	for i, h := range rec.Headers {
-		c.Headers[i] = delay.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)}
-	}
-	return &c
 }
 
 func (t *topic) warnf(format string, args ...any) {

@@ -308,9 +308,7 @@ func (s *Service) planVersion(p *Plan, change *Change, old *version, out delay.O
 	if change.keepsProducersPause {
 		out = spec.KeepProducersPause(out)
 	}
-	for _, h := range out.Headers {
-		size += len(h.Key) + len(h.Value) + 8
-	}
+	size += delay.HeaderBytes(out.Headers) + 8*len(out.Headers)
 	if limit := p.topic.maxRecord; limit > 0 && size > limit {
 		return fmt.Errorf("it has %d bytes, and max.message.bytes of %s is %d: shorten the value", size, p.Topic, limit)
 	}
