@@ -146,9 +146,9 @@ func (g *groups) state(c *config.Config) state.Topic {
 }
 
 func (g *groups) pauses(c *config.Config) state.Pauses {
-	pauses, err := g.state(c).Pauses(g.Context())
+	d, err := g.state(c).Decisions(g.Context())
 	require.NoError(g, err)
-	return pauses
+	return d.Pauses
 }
 
 func (g *groups) tryPlan(from, to *config.Config) (*CopyPlan, error) {

@@ -12,7 +12,6 @@ import (
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/cluster/state"
 )
 
 // Guest lets a sender outside the group, such as a replay, obey pauses and take a share of rate limits. It is safe for
@@ -78,12 +77,6 @@ func (g *Guest) Take(target string, n int) (int, scheduler.Limit) {
 // Settle tells the Guest that all records that Take has allowed are written or have failed. They still count against the
 // rate limit for one more window length.
 func (g *Guest) Settle() { g.member.Limiter.settle(boottime.Now()) }
-
-// Ready reports whether the paused targets are loaded, and if not, why.
-func (g *Guest) Ready() (bool, string) { return g.member.Ready() }
-
-// Pauses returns the paused targets as last read. The caller must not change them.
-func (g *Guest) Pauses() state.Pauses { return g.member.Pauses() }
 
 // Shared reports whether the Guest can read and write the state topic. If not, it gets no share of any rate limit.
 func (g *Guest) Shared() bool {

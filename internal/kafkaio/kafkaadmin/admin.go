@@ -39,9 +39,8 @@ type BrokerInfo struct {
 
 // ClusterInfo describes a cluster.
 type ClusterInfo struct {
-	ID         string
-	Controller int32 // broker id of the controller; under KRaft, an arbitrary broker
-	Brokers    []BrokerInfo
+	ID      string
+	Brokers []BrokerInfo
 }
 
 // Cluster describes the cluster and tries to connect to each broker's advertised address.
@@ -50,7 +49,7 @@ func (a *Admin) Cluster(ctx context.Context) (ClusterInfo, error) {
 	if err != nil {
 		return ClusterInfo{}, fmt.Errorf("describe the cluster: %w", err)
 	}
-	info := ClusterInfo{ID: m.ClusterID, Controller: m.Controller}
+	info := ClusterInfo{ID: m.ClusterID}
 	for _, id := range slices.Sorted(maps.Keys(m.Brokers)) {
 		info.Brokers = append(info.Brokers, BrokerInfo{ID: id, Addr: m.Brokers[id]})
 	}

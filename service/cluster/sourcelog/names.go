@@ -31,11 +31,6 @@ func (o Origin) Name() Name {
 // Unscoped returns n without the record's key, so that records with the same delay-name get equal results.
 func (n Name) Unscoped() Name { return Name{alone: n.alone} }
 
-// Ends reports whether a record with the name n replaces or cancels an earlier one with the other name.
-func (n Name) Ends(other Name) bool {
-	return n != Name{} && (n.withKey == other.withKey || n.alone == other.alone && !n.perKey && !other.perKey)
-}
-
 func (n Name) inScope() nameHash {
 	if n.perKey {
 		return n.withKey

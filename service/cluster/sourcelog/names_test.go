@@ -25,7 +25,6 @@ func TestCancelByNameMatchesReferenceModel(t *testing.T) {
 		var want, ended []int64
 		maps.DeleteFunc(pending, func(offset int64, earlier use) bool {
 			ends := earlier.name == u.name && (earlier.key == u.key || !earlier.perKey && !u.perKey)
-			require.Equal(t, ends, nameOf(u).Ends(nameOf(earlier)))
 			if ends {
 				want = append(want, offset)
 			}

@@ -76,13 +76,7 @@ func (t Topic) Open(ctx context.Context) (*Reader, error) {
 	return &Reader{topic: t, id: states[t.Name].ID, bounds: bounds}, nil
 }
 
-// Pauses returns the paused targets. Its errors include those of Bounds.
-func (t Topic) Pauses(ctx context.Context) (Pauses, error) {
-	d, err := t.Decisions(ctx)
-	return d.Pauses, err
-}
-
-// Decisions is like Pauses, but also returns the paused tenants and the resumes.
+// Decisions returns the paused targets and tenants, and the resumes. Its errors include those of Bounds.
 func (t Topic) Decisions(ctx context.Context) (Decisions, error) {
 	d := NewDecisions()
 	r, err := t.Open(ctx)

@@ -52,7 +52,7 @@ func (s *Service) openSchedules(log *zap.Logger) (*manage.Service, error) {
 
 // Schedules lists schedules. An untrusted caller gets only their counts.
 func (s *Service) Schedules(ctx context.Context, c Caller, q manage.Query) (*manage.Listing, error) {
-	if !c.Trusted && (q.Text+q.Name+q.After != "" || q.Selection.Keys != nil) {
+	if !c.Trusted && (q.Text+q.After != "" || q.Selection.Keys != nil) {
 		return nil, errNames
 	}
 	if !c.Trusted && !q.Selection.Content.IsEmpty() {

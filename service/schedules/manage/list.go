@@ -101,7 +101,6 @@ func (s Schedule) When() string {
 // Query selects schedules. Empty fields select all.
 type Query struct {
 	Topic, Text string
-	Name        string // the whole name, as Schedule.Name prints it; empty: any
 	States      []string
 	Selection   Selection
 	After       string // Listing.Next of the previous page
@@ -148,7 +147,6 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 	}
 	l := &Listing{Schedules: []Schedule{}, States: map[string]int{}}
 	text := strings.ToLower(q.Text)
-	name := parseName(q.Name)
 	if len(topics) == 0 {
 		l.Warnings = []string{"no schedule topic exists: " + createTopic}
 	}
@@ -164,9 +162,6 @@ func (s *Service) List(ctx context.Context, q Query) (*Listing, error) {
 			l.NearLimit = append(l.NearLimit, t.nearLimit(now)...)
 		}
 		for _, row := range s.sorted(t, text) {
-			if q.Name != "" && row.name != name {
-				continue
-			}
 			found := t.find(row.name)
 			state := found[0].state(now)
 			l.States[state]++
