@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/service/cluster/setup"
 )
 
 // planDecisions returns the commits that copy the old group's decisions on held records, and the names of their authors.
@@ -16,7 +17,7 @@ func (k *copier) planDecisions(ctx context.Context) (decisions, authors []partit
 	}
 	from, err := readDecisions(ctx, k.admin, k.from, topics)
 	if errors.Is(err, connection.ErrForbidden) { // Without its decision a hold only stays.
-		k.plan.warnf("decisions on held records are not copied: grant Describe on the group %s", DecisionGroup(k.from))
+		k.plan.warnf("decisions on held records are not copied: grant Describe on the group %s", setup.DecisionGroup(k.from))
 		return nil, nil, nil
 	}
 	if err != nil || len(from) == 0 {
@@ -73,10 +74,10 @@ func (k *copier) writeDecisions(ctx context.Context) error {
 		return err
 	}
 	// The names go first, because a repeated copy skips a decision that is there.
-	if err := k.commit(ctx, authorGroup(k.to), authors); errors.Is(err, connection.ErrForbidden) {
-		k.plan.warnf("who made the decisions is not copied: grant Read on the group %s", authorGroup(k.to))
+	if err := k.commit(ctx, setup.DecisionAuthorGroup(k.to), authors); errors.Is(err, connection.ErrForbidden) {
+		k.plan.warnf("who made the decisions is not copied: grant Read on the group %s", setup.DecisionAuthorGroup(k.to))
 	} else if err != nil {
 		return err
 	}
-	return k.commit(ctx, DecisionGroup(k.to), decisions)
+	return k.commit(ctx, setup.DecisionGroup(k.to), decisions)
 }

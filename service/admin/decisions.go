@@ -22,11 +22,6 @@ import (
 // ErrUnrecorded means that Accept has stored the decision, but not who made it.
 var ErrUnrecorded = errors.New("the decision is stored, but not who made it")
 
-// authorGroup returns the consumer group whose commit metadata says who decided to send or drop held records. The format is an
-// audit entry, a space and the decision. The operator's name cannot be stored with the decision itself, because released
-// schedulers ignore a decision that has extra text.
-func authorGroup(c *config.Config) string { return setup.DecisionAuthorGroup(c) }
-
 // Choice is an operator's decision on which held records to send and which to drop. Records are held when they may
 // have been delivered before.
 type Choice struct {
@@ -80,7 +75,7 @@ func ReadHolds(ctx context.Context, c *config.Config, topics []string) (*Holds, 
 }
 
 func readDecisions(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, topics []string) (all []Decision, err error) {
-	decided, err := admin.LastCommitted(ctx, DecisionGroup(c), topics...)
+	decided, err := admin.LastCommitted(ctx, setup.DecisionGroup(c), topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +89,7 @@ func readDecisions(ctx context.Context, admin *kafkaadmin.Admin, c *config.Confi
 	if len(all) == 0 {
 		return nil, nil
 	}
-	authors, _ := admin.LastCommitted(ctx, authorGroup(c), topics...) // Ignore the error: return the decisions without their authors.
+	authors, _ := admin.LastCommitted(ctx, setup.DecisionAuthorGroup(c), topics...) // Ignore the error: return the decisions without their authors.
 	for i, d := range all {
 		if text, same := strings.CutSuffix(authors[d.Topic][d.Partition].Metadata, " "+d.stored.String()); same {
 			if by, ok := audit.Parse([]byte(text)); ok {

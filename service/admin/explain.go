@@ -147,7 +147,7 @@ func (x *explainer) explain(rec *delay.Record) (Explanation, error) {
 	c := x.config
 	src, ok := c.SourceFor(rec.Topic)
 	if !ok {
-		return Explanation{Topic: rec.Topic}, fmt.Errorf("topic %s: %w (sources: %s)", rec.Topic, ErrNoSource, sourcePatterns(c))
+		return Explanation{Topic: rec.Topic}, fmt.Errorf("topic %s: %w (sources: %s)", rec.Topic, ErrNoSource, strings.Join(setup.SourceTopics(c), ", "))
 	}
 	rules := x.sources.Of(rec.Topic)
 	name := fmt.Sprintf("%s (%s)", inspect.SourcePath(c, src), strings.Join(src.Topics, ", "))
@@ -325,14 +325,6 @@ func baseFrom(src *config.Source, rec *delay.Record, found delay.Findings) strin
 
 func hasHeader(rec *delay.Record, name string) bool {
 	return slices.ContainsFunc(rec.Headers, func(h delay.Header) bool { return string(h.Key) == name && h.Value != nil })
-}
-
-func sourcePatterns(c *config.Config) string {
-	var all []string
-	for i := range c.Sources {
-		all = append(all, c.Sources[i].Topics...)
-	}
-	return strings.Join(all, ", ")
 }
 
 // maskedName returns a record's delay-name, or "***" if the setting dead_letters.mask hides any part of that name.

@@ -13,6 +13,7 @@ import (
 	"delay-scheduler/service/admin/provision"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/redelivery"
+	"delay-scheduler/service/cluster/setup"
 )
 
 // ExportOptions select what Export lists.
@@ -86,7 +87,7 @@ func (e *exporter) grant(principal, role string, g grants) {
 // source without a business topic stands for itself.
 func (e *exporter) businessTopics() ([]string, error) {
 	names := slices.Clone(e.options.Topics)
-	for _, pattern := range e.sourcePatterns() {
+	for _, pattern := range setup.SourceTopics(e.config) {
 		named := delay.ValidTopic(pattern)
 		if !named && len(e.options.Topics) == 0 {
 			return nil, fmt.Errorf("the sources have the pattern %s: name each of its business topics with --topic", pattern)
@@ -106,13 +107,6 @@ func (e *exporter) businessTopics() ([]string, error) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
-}
-
-func (e *exporter) sourcePatterns() (patterns []string) {
-	for i := range e.config.Sources {
-		patterns = append(patterns, e.config.Sources[i].Topics...)
-	}
-	return patterns
 }
 
 // splitGroup parses GROUP or TOPIC:GROUP. A group with a redelivery topic cannot have a colon in its name.
@@ -174,7 +168,7 @@ func (e *exporter) requestFor(name string) (preflight.TopicRequest, []string, er
 
 // standsAlone reports whether a topic is a source that is listed by name, and neither has nor is a business topic.
 func (e *exporter) standsAlone(name string) bool {
-	members := slices.DeleteFunc(e.sourcePatterns(), func(source string) bool {
+	members := slices.DeleteFunc(setup.SourceTopics(e.config), func(source string) bool {
 		business, _ := e.config.Locate(source)
 		return business != name
 	})
@@ -288,7 +282,7 @@ func (e *exporter) addOtherDeadLetters() {
 
 // noteOmissions says what the export leaves to others, and what it assumes for lack of a cluster.
 func (e *exporter) noteOmissions() {
-	for _, pattern := range e.sourcePatterns() {
+	for _, pattern := range setup.SourceTopics(e.config) {
 		if !slices.ContainsFunc(e.request.Sources, func(s preflight.Resource) bool { return delay.MatchGlob(pattern, s.Name) }) {
 			e.list.Notef("no exported topic matches the source %s: add its topics with --topic or --ladder", pattern)
 		}

@@ -23,10 +23,6 @@ import (
 	"delay-scheduler/service/pending"
 )
 
-// DecisionGroup returns the consumer group whose committed offsets store an operator's decisions about held records.
-// The scheduler's own group cannot store them, because Kafka lets only members commit to a group that has members.
-func DecisionGroup(c *config.Config) string { return setup.DecisionGroup(c) }
-
 // HeldPartition describes a partition with held records: records in the offsets [From, Below) that may have been
 // delivered before, and wait for an operator to drop or send them.
 type HeldPartition struct {
@@ -107,11 +103,11 @@ func Accept(ctx context.Context, c *config.Config, held []HeldPartition, choice 
 		}
 		return admin.Commit(ctx, group, commits)
 	}
-	if err := commit(DecisionGroup(c), func(decision string) string { return decision }); err != nil || choice.By == "" {
+	if err := commit(setup.DecisionGroup(c), func(decision string) string { return decision }); err != nil || choice.By == "" {
 		return err
 	}
 	author := audit.Entry{Action: "accept", By: choice.By, Reason: choice.Reason, At: wall.Now()}
-	if err := commit(authorGroup(c), func(decision string) string { return authorMetadata(author, decision, c.Commit.MetadataLimit) }); err != nil {
+	if err := commit(setup.DecisionAuthorGroup(c), func(decision string) string { return authorMetadata(author, decision, c.Commit.MetadataLimit) }); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnrecorded, err)
 	}
 	return nil

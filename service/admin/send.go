@@ -21,7 +21,7 @@ import (
 	"delay-scheduler/service/cluster/inspect"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
-	"delay-scheduler/service/dev/measure"
+	"delay-scheduler/service/dev/load"
 )
 
 // SendOptions describe the records that Send writes to a source.
@@ -125,7 +125,7 @@ func Send(ctx context.Context, c *config.Config, o SendOptions) (SendResult, err
 	if err != nil {
 		return SendResult{}, err
 	}
-	w, err := produce.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, int(measure.Payload([]delay.Outgoing{o.Record})))
+	w, err := produce.NewWriter(ctx, setup.Cluster(c, zap.NewNop()), o.Topic, int(load.Payload([]delay.Outgoing{o.Record})))
 	if err != nil {
 		return SendResult{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/dev/measure"
 )
 
@@ -173,7 +174,7 @@ func TestAcceptSendsOnlyHeldRecordsDueSinceTheCutoff(t *testing.T) {
 	require.Equal(t, held, left, "nothing is decided yet")
 
 	require.NoError(t, admin.Accept(t.Context(), c, held, admin.Choice{Since: cutoff.UnixMilli(), Now: time.Now()}))
-	require.EqualValues(t, 2, testkafka.Committed(t, b, admin.DecisionGroup(c), "orders-delay")[0].Offset)
+	require.EqualValues(t, 2, testkafka.Committed(t, b, setup.DecisionGroup(c), "orders-delay")[0].Offset)
 
 	bounded, stop := context.WithTimeout(t.Context(), waitLimit)
 	defer stop()

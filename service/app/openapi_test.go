@@ -16,6 +16,7 @@ import (
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/admin"
+	"delay-scheduler/service/cluster/stage"
 	"delay-scheduler/service/deadletter/api"
 	"delay-scheduler/service/http/httpapi"
 	"delay-scheduler/service/http/httpapi/apitest"
@@ -30,7 +31,7 @@ func TestOpenAPIDescribesStatus(t *testing.T) {
 	apitest.RequireSchemas(t, doc, map[string]any{
 		"ProcessStatus": Status{}, "Health": admin.Health{}, "Degradation": kafkaio.Trouble{}, "Budget": BudgetStatus{}, "Outage": Outage{},
 		"PartitionStatus": scheduler.PartitionStatus{}, "HeldRecords": scheduler.Held{}, "Lane": forward.LaneStatus{},
-		"Stage": admin.Stage{}, "GroupLag": admin.GroupLag{},
+		"Stage": stage.Stage{}, "GroupLag": stage.GroupLag{},
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"delay-scheduler/config"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
+	"delay-scheduler/service/cluster/stage"
 )
 
 // troubled creates a business topic with a record at each stage: one unread by its group, one being
@@ -38,7 +39,7 @@ func troubled(t *testing.T, b testkafka.Broker) (base string, c *config.Config) 
 }
 
 // requireStages checks the fields that both /v1/status and the stages command report.
-func requireStages(t *testing.T, base string, all []admin.Stage) {
+func requireStages(t *testing.T, base string, all []stage.Stage) {
 	t.Helper()
 	require.Equal(t, []string{"business", "delay", "retry", "redelivery", "dlq"},
 		[]string{all[0].Stage, all[1].Stage, all[2].Stage, all[3].Stage, all[4].Stage})
@@ -52,7 +53,7 @@ func requireStages(t *testing.T, base string, all []admin.Stage) {
 		}
 		require.Equal(t, want.waiting, *all[i].Waiting, all[i].Stage)
 	}
-	require.Equal(t, []admin.GroupLag{{Group: "billing", Waiting: 1}}, all[0].Groups)
+	require.Equal(t, []stage.GroupLag{{Group: "billing", Waiting: 1}}, all[0].Groups)
 	require.InDelta(t, 2*time.Hour, time.Since(*all[2].Oldest), float64(10*time.Minute))
 }
 
@@ -65,7 +66,7 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		testkafka.Produce(t, b, &kgo.Record{Topic: base + "-dlq", Timestamp: time.Now().Add(time.Second), Headers: []kgo.RecordHeader{
 			{Key: "dlq-reason", Value: []byte("NON_RETRYABLE")}, {Key: "last-error-class", Value: []byte("CardRefused")},
 		}})
-		var seen []admin.Stage
+		var seen []stage.Stage
 		require.Eventually(t, func() bool {
 			seen = r.Status().Stages
 			waits := func(i int, n int64) bool { return seen[i].Waiting != nil && *seen[i].Waiting == n }
@@ -77,9 +78,8 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		r.stop()
 		require.NoError(t, r.ended())
 
-		read, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
+		all, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-billing-redelivery"}, Read: 1000})
 		require.NoError(t, err)
-		all := admin.ExportStages(read)
 		requireStages(t, base, all)
 		require.Equal(t, "Timeout: no answer", all[2].LastError)
 		require.Equal(t, "NON_RETRYABLE: CardRefused", all[4].LastError)
@@ -87,7 +87,7 @@ func TestStatusAndStagesShowBacklogAndLastErrorPerTopic(t *testing.T) {
 		require.NotNil(t, all[4].Oldest)
 		require.False(t, all[2].Estimated)
 		_, err = admin.ReadStages(t.Context(), c, admin.StagesOptions{Topics: []string{base + "-none"}})
-		require.ErrorIs(t, err, admin.ErrNoStage)
+		require.ErrorIs(t, err, stage.ErrNotFound)
 	})
 }
 

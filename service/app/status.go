@@ -9,6 +9,7 @@ import (
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/monitor"
 	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/cluster/stage"
 )
 
 // Status is the response of /v1/status.
@@ -23,7 +24,7 @@ type Status struct {
 	Lanes      []forward.LaneStatus        `json:"lanes"`
 	// Stages describes each source topic, counting only the partitions assigned to this process. Related topics, such as dead-letter
 	// topics, are included only if this process is the group member that monitors them.
-	Stages []admin.Stage `json:"stages"`
+	Stages []stage.Stage `json:"stages"`
 }
 
 // Outage describes a target that is failing (its circuit breaker is open), or is catching up after such a failure.
@@ -56,6 +57,6 @@ func (a *App) Status() Status {
 		st.Outages = append(st.Outages, Outage(o))
 	}
 	st.Lanes = p.forwarder.Lanes()
-	st.Stages = admin.ExportStages(p.monitors.Stages.Stages())
+	st.Stages = p.monitors.Stages.Stages()
 	return st
 }

@@ -60,17 +60,16 @@ The exit code is 3 if a missing ACL leaves a count unknown.`,
 		o.Progress = func(topic string, read int64) { p.Show("%s: %d records read", topic, read) }
 		stages, err := admin.ReadStages(ctx, cfg, o)
 		p.Clear()
-		if errors.Is(err, admin.ErrNoStage) {
+		if errors.Is(err, stage.ErrNotFound) {
 			err = fmt.Errorf("%w (run scheduler stages without arguments to list the topics, or set business_topic in its source)", err)
 		}
 		if err != nil {
 			return err
 		}
-		all := admin.ExportStages(stages)
 		if output == "json" {
-			err = safejson.Encode(c.OutOrStdout(), all)
+			err = safejson.Encode(c.OutOrStdout(), stages)
 		} else {
-			err = printStages(c.OutOrStdout(), all, wall.Now())
+			err = printStages(c.OutOrStdout(), stages, wall.Now())
 		}
 		if err == nil && slices.ContainsFunc(stages, func(s stage.Stage) bool { return s.Denied }) {
 			return command.ErrUnknown
@@ -80,7 +79,7 @@ The exit code is 3 if a missing ACL leaves a count unknown.`,
 	return c
 }
 
-func printStages(w io.Writer, all []admin.Stage, now time.Time) error {
+func printStages(w io.Writer, all []stage.Stage, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(w, "no topic matches a configured source")
 		return err
@@ -114,7 +113,7 @@ func printStages(w io.Writer, all []admin.Stage, now time.Time) error {
 }
 
 // stageWaiting formats the WAITING cell. For consumer lag it lists the groups, largest lag first.
-func stageWaiting(s *admin.Stage) string {
+func stageWaiting(s *stage.Stage) string {
 	const limit = 3
 	switch {
 	case s.Waiting == nil:

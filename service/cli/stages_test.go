@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testcli"
-	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cli/command"
+	"delay-scheduler/service/cluster/stage"
 )
 
 func TestStagesCommandNeedsNoRunningScheduler(t *testing.T) {
@@ -35,7 +35,7 @@ func TestStagesCommandNeedsNoRunningScheduler(t *testing.T) {
 	require.Contains(t, r.Stdout, "\norders: no known consumer group has committed offsets for the topic\n")
 	require.NotContains(t, r.Stdout, "mails")
 
-	all := testcli.Parse[[]admin.Stage](t, testcli.RequireOK(t, scheduler(t, "stages", "--brokers", brokers, "-o", "json")))
+	all := testcli.Parse[[]stage.Stage](t, testcli.RequireOK(t, scheduler(t, "stages", "--brokers", brokers, "-o", "json")))
 	require.Len(t, all, 5)
 	require.Equal(t, "the topic does not exist", all[1].Unknown)
 	require.Nil(t, all[1].EndOffset)
@@ -45,13 +45,13 @@ func TestStagesCommandNeedsNoRunningScheduler(t *testing.T) {
 
 func TestStagesCommandListsMostLaggingConsumerGroups(t *testing.T) {
 	waiting, end := int64(9), int64(10)
-	s := admin.Stage{Business: "a", Stage: "business", Topic: "a", EndOffset: &end, Waiting: &waiting, Groups: []admin.GroupLag{{Group: "b", Waiting: 9}, {Group: "c", Waiting: 3}, {Group: "d"}, {Group: "e"}, {Group: "f"}}}
+	s := stage.Stage{Business: "a", Stage: "business", Topic: "a", EndOffset: &end, Waiting: &waiting, Groups: []stage.GroupLag{{Group: "b", Waiting: 9}, {Group: "c", Waiting: 3}, {Group: "d"}, {Group: "e"}, {Group: "f"}}}
 	var b bytes.Buffer
-	require.NoError(t, printStages(&b, []admin.Stage{s}, time.Now()))
+	require.NoError(t, printStages(&b, []stage.Stage{s}, time.Now()))
 	require.Contains(t, b.String(), "9 (b), 3 (c), 0 (d), 2 more")
 	s.Groups, s.Estimated = nil, true
 	b.Reset()
-	require.NoError(t, printStages(&b, []admin.Stage{s}, time.Now()))
+	require.NoError(t, printStages(&b, []stage.Stage{s}, time.Now()))
 	require.Contains(t, b.String(), "~9")
 }
 
@@ -69,8 +69,8 @@ func TestStagesTakeNoFailureFromSnoozes(t *testing.T) {
 		}
 		require.NoError(t, producer.ProduceSync(t.Context(), r).FirstErr())
 	}
-	read := func() (retries, deadLetters admin.Stage) {
-		all := testcli.Parse[[]admin.Stage](t, testcli.RequireOK(t, scheduler(t, "stages", "orders", "--brokers", brokers, "-o", "json")))
+	read := func() (retries, deadLetters stage.Stage) {
+		all := testcli.Parse[[]stage.Stage](t, testcli.RequireOK(t, scheduler(t, "stages", "orders", "--brokers", brokers, "-o", "json")))
 		return all[1], all[2]
 	}
 

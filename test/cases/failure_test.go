@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"delay-scheduler/internal/testing/testkafka"
-	"delay-scheduler/service/dev/measure"
+	"delay-scheduler/service/dev/load"
 )
 
 // twoNodes starts a cluster whose first node coordinates the group, so faults of the second affect only the topics
@@ -258,7 +258,7 @@ func TestF39OversizeRecordsAwaitingDLQBlockNoOther(t *testing.T) {
 	p := w.start("memory:\n  budget: 8MiB\n  max_in_flight: 2MiB")
 	for range 60 {
 		r := w.later("small", 1000)
-		r.Value = measure.Noise(nil, 1, 500_000)
+		r.Value = load.Noise(nil, 1, 500_000)
 		w.produce(r)
 	}
 	p.awaitDegraded("dead_letter_topic", true)

@@ -21,6 +21,7 @@ import (
 	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 	"delay-scheduler/service/cluster/setup"
+	"delay-scheduler/service/cluster/stage"
 )
 
 // least is a fixture with a business topic, its related topics, and the minimal ACLs printed for them.
@@ -211,15 +212,14 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 	var read kadm.Offsets
 	read.Add(kadm.Offset{Topic: l.redelivery(), At: 1, LeaderEpoch: -1})
 	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), redelivered, read))
-	stage := func(topic string) admin.Stage {
-		stages, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Read: 1000})
+	stageOf := func(topic string) stage.Stage {
+		all, err := admin.ReadStages(t.Context(), c, admin.StagesOptions{Read: 1000})
 		require.NoError(t, err)
-		all := admin.ExportStages(stages)
-		i := slices.IndexFunc(all, func(s admin.Stage) bool { return s.Topic == topic })
+		i := slices.IndexFunc(all, func(s stage.Stage) bool { return s.Topic == topic })
 		require.GreaterOrEqual(t, i, 0, topic)
 		return all[i]
 	}
-	behind := stage(l.redelivery())
+	behind := stageOf(l.redelivery())
 	require.Nil(t, behind.Waiting)
 	require.Contains(t, behind.Unknown, "not authorized (")
 	rules, _, err := admin.Access(t.Context(), c, admin.AccessOptions{Topics: []string{l.name}, Groups: []string{redelivered}, Checks: true})
@@ -230,12 +230,12 @@ func knowsLag(t *testing.T, b *testkafka.Cluster, l *least, c *config.Config) {
 			defer b.Revoke(a)
 		}
 	}
-	behind = stage(l.redelivery())
-	require.Equal(t, []admin.GroupLag{{Group: redelivered, Waiting: *behind.EndOffset - 1}}, behind.Groups)
-	dead := stage(l.name + "-dlq")
+	behind = stageOf(l.redelivery())
+	require.Equal(t, []stage.GroupLag{{Group: redelivered, Waiting: *behind.EndOffset - 1}}, behind.Groups)
+	dead := stageOf(l.name + "-dlq")
 	require.Positive(t, *dead.Waiting)
 	require.Contains(t, dead.Unknown, "its records cannot be read", "the scheduler may only write there")
-	require.NotNil(t, stage(l.name+"-retry").Waiting)
+	require.NotNil(t, stageOf(l.name+"-retry").Waiting)
 }
 
 // knowsTime checks that the printed ACLs allow reading the brokers' clock.

@@ -10,6 +10,7 @@ import (
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/service/admin"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/targets"
 )
 
@@ -37,7 +38,7 @@ func TestDocumentedAccessSufficesToCopyAGroup(t *testing.T) {
 	require.NoError(t, err)
 	decision := kadm.Offsets{}
 	decision.Add(kadm.Offset{Topic: w.source(), LeaderEpoch: -1, Metadata: offset.Decision{Below: 1}.String()})
-	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), admin.DecisionGroup(old), decision))
+	require.NoError(t, testkafka.Admin(t, b).CommitAllOffsets(t.Context(), setup.DecisionGroup(old), decision))
 
 	const operator = "scheduler"
 	c := *old

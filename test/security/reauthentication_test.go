@@ -155,7 +155,7 @@ func codecsOverTLS(t *testing.T, b *testkafka.Cluster) {
 		for _, one := range clients {
 			value := make([]byte, 20_000) // more than one TLS record
 			_, _ = rand.Read(value)
-			var result produce.Result
+			var result produce.Written
 			require.NoError(t, one.Write(ctx, map[string][]delay.Outgoing{w.target(): {{Value: value, Tag: &result}}}))
 			require.NoError(t, result.Err)
 			want = append(want, value)

@@ -81,9 +81,9 @@ func (a *Appender) Append(ctx context.Context, topic string, partition int32, re
 		_ = producer.Resolve(ctx, topic) // After a failure the producer rejects new records until Resolve.
 	}
 	tagged := make([]delay.Outgoing, len(records))
-	results := make([]Result, len(records))
+	results := make([]Written, len(records))
 	for i, r := range records {
-		results[i] = Result{Tag: call, Partition: partition, Offset: NoOffset}
+		results[i] = Written{Tag: call, Partition: partition, Offset: NoOffset}
 		r.Topic = topic
 		r.Tag = &results[i]
 		tagged[i] = r
@@ -124,7 +124,7 @@ func (a *Appender) sink(acks []kafkaio.Ack) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, ack := range acks {
-		result := ack.Tag.(*Result)
+		result := ack.Tag.(*Written)
 		call := result.Tag.(*appendCall)
 		call.take(result, ack.Err)
 		if call.waiting > 0 {
@@ -137,7 +137,7 @@ func (a *Appender) sink(acks []kafkaio.Ack) {
 	}
 }
 
-func (c *appendCall) take(result *Result, err *kafkaio.Error) {
+func (c *appendCall) take(result *Written, err *kafkaio.Error) {
 	c.waiting--
 	switch {
 	case err == nil:

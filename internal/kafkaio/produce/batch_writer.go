@@ -47,7 +47,7 @@ func NewBatchWriter(o Options, permit func() error, log *zap.Logger) (*BatchWrit
 func (w *BatchWriter) sink(acks []kafkaio.Ack) {
 	for _, ack := range acks {
 		if ack.Err != nil {
-			ack.Tag.(*Result).Err = ack.Err
+			ack.Tag.(*Written).Err = ack.Err
 		}
 		if ack.Uncertain {
 			w.uncertain.Store(true)
@@ -58,7 +58,7 @@ func (w *BatchWriter) sink(acks []kafkaio.Ack) {
 	}
 }
 
-// Write writes records, given by topic, and returns when each has an outcome. Each Tag must be a *Result, as for NewTracking. A
+// Write writes records, given by topic, and returns when each has an outcome. Each Tag must be a *Written, as for NewTracking. A
 // record that was not acknowledged gets a *kafkaio.Error there. Only a record that is rejected individually is overtaken.
 //
 // The only error is ErrUnsettled. Without it, the records that failed are certainly not written. After any failure but

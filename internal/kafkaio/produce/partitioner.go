@@ -8,10 +8,10 @@ import (
 )
 
 // partitionOf returns the partition to write a record to, or -1 if any will do. Normally the record's key decides.
-// A caller of a NewTracking producer can choose the partition instead, by setting Result.Partition in the record's Tag.
+// A caller of a NewTracking producer can choose the partition instead, by setting Written.Partition in the record's Tag.
 func (tt *topicTable) partitionOf(r *delay.Outgoing, partitions int) int {
 	if tt.acks.onWritten != nil {
-		if result, ok := r.Tag.(*Result); ok && result.Partition >= 0 {
+		if result, ok := r.Tag.(*Written); ok && result.Partition >= 0 {
 			return int(result.Partition)
 		}
 	}

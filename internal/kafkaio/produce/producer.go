@@ -157,17 +157,18 @@ func (p *Producer) Close(ctx context.Context) error {
 	return nil
 }
 
-// Result is the outcome of writing one record, as in produce.Written.
-type Result struct {
-	Tag               any
-	Partition         int32
-	Offset, Timestamp int64
-	Err               error
+// Written is the result of writing one record. A nil Err means that all in-sync replicas have the record.
+type Written struct {
+	Tag       any
+	Partition int32
+	Offset    int64
+	Timestamp int64 // set by the broker if the topic uses LogAppendTime
+	Err       error
 }
 
-// NewTracking returns a producer that reports where each record was written. Each record's Tag must be a *Result.
+// NewTracking returns a producer that reports where each record was written. Each record's Tag must be a *Written.
 // The producer fills in the partition, offset and timestamp there before it acknowledges the record.
-// To choose the partition yourself, set Result.Partition to 0 or more.
+// To choose the partition yourself, set Written.Partition to 0 or more.
 func NewTracking(o Options, sink kafkaio.Sink) (*Producer, error) {
 	p, err := newProducer(o, sink, zap.NewNop(), nil)
 	if err == nil {
@@ -179,7 +180,7 @@ func NewTracking(o Options, sink kafkaio.Sink) (*Producer, error) {
 
 func fillResults(b *batch) {
 	for i := range b.records {
-		r := b.records[i].Tag.(*Result)
+		r := b.records[i].Tag.(*Written)
 		r.Partition = b.part.index
 		r.Timestamp = b.timestamp(i)
 		if b.offset != NoOffset {

@@ -26,15 +26,6 @@ const (
 	maxPendingWrites = 10_000
 )
 
-// Written is the result of writing one record. A nil Err means that all in-sync replicas have the record.
-type Written struct {
-	Tag       any
-	Partition int32
-	Offset    int64
-	Timestamp int64 // set by the broker if the topic uses LogAppendTime
-	Err       error
-}
-
 // Writer produces to one topic and reports each record's offset. It is meant for tools: it bounds the
 // records in flight and gives up after a few seconds. One goroutine writes while another reads
 // Results.
@@ -43,7 +34,7 @@ type Writer struct {
 	drain    time.Duration // how long Finish waits; long enough for one request timeout and a resend
 	producer *Producer
 	slots    chan struct{} // a semaphore with one token for each record in flight
-	acked    chan *Result  // has the capacity of slots, so the producer never blocks on reporting a result
+	acked    chan *Written // has the capacity of slots, so the producer never blocks on reporting a result
 	stopped  chan struct{} // closed when the producer has ended
 	results  chan Written
 
@@ -64,7 +55,7 @@ func NewWriter(ctx context.Context, o connection.Options, topic string, largest 
 	}
 	room := min(max(writeBytes/(largest+RecordOverhead), 1), maxPendingWrites)
 	w := &Writer{
-		topic: topic, slots: make(chan struct{}, room), acked: make(chan *Result, room),
+		topic: topic, slots: make(chan struct{}, room), acked: make(chan *Written, room),
 		stopped: make(chan struct{}), results: make(chan Written), closing: make(chan struct{}),
 		drain: max(writeDrainTimeout, 2*o.ProduceTimeout),
 	}
@@ -112,14 +103,14 @@ func (w *Writer) WriteTo(ctx context.Context, partition int32, r delay.Outgoing)
 		return context.Cause(ctx)
 	}
 	r.Topic = w.topic
-	r.Tag = &Result{Tag: r.Tag, Partition: max(partition, -1), Offset: NoOffset}
+	r.Tag = &Written{Tag: r.Tag, Partition: max(partition, -1), Offset: NoOffset}
 	w.producer.Produce(w.topic, []delay.Outgoing{r})
 	return nil
 }
 
 func (w *Writer) sink(acks []kafkaio.Ack) {
 	for _, a := range acks {
-		r := a.Tag.(*Result)
+		r := a.Tag.(*Written)
 		switch {
 		case a.Uncertain:
 			r.Err = fmt.Errorf("write to topic %s: it may or may not have been written: %w", w.topic, a.Err)
@@ -181,9 +172,9 @@ func (w *Writer) collect() {
 	}
 }
 
-func (w *Writer) emit(r *Result) {
+func (w *Writer) emit(r *Written) {
 	select {
-	case w.results <- Written(*r):
+	case w.results <- *r:
 	case <-w.closing:
 	}
 	<-w.slots

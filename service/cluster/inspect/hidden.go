@@ -60,17 +60,9 @@ func RequireVisible(ctx context.Context, admin *kafkaadmin.Admin, wanted, found 
 		strings.Join(patterns, ", "), acl.ErrDenied)
 }
 
-// SourcePatterns returns the names and patterns of all sources.
-func SourcePatterns(c *config.Config) (all []string) {
-	for i := range c.Sources {
-		all = append(all, c.Sources[i].Topics...)
-	}
-	return all
-}
-
 // RequireSources is RequireVisible for the sources that match one of the selected names or patterns, or for all if none is selected.
 func RequireSources(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config, selected []string, found []kafkaadmin.TopicInfo) error {
-	wanted := slices.DeleteFunc(slices.Concat(SourcePatterns(c), selected), func(name string) bool {
+	wanted := slices.DeleteFunc(slices.Concat(setup.SourceTopics(c), selected), func(name string) bool {
 		if !delay.ValidTopic(name) {
 			return false
 		}
@@ -110,7 +102,7 @@ func SubscribedSources(c *config.Config, group kafkaadmin.GroupState) (topics []
 // DeadLetterTopics returns the sorted topics that the DLQ service should read, whether or not they exist: those among the visible
 // topics, those that the configuration names, and those of the visible and the named sources.
 func DeadLetterTopics(c *config.Config, sources *setup.Sources, visible []string) (topics []string) {
-	for _, name := range slices.Concat(visible, SourcePatterns(c), c.DeadLetters.Topics, c.DeadLetterTopics()) {
+	for _, name := range slices.Concat(visible, setup.SourceTopics(c), c.DeadLetters.Topics, c.DeadLetterTopics()) {
 		if !delay.ValidTopic(name) {
 			continue
 		}

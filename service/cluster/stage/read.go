@@ -63,7 +63,7 @@ func listWithHidden(ctx context.Context, admin *kafkaadmin.Admin, c *config.Conf
 	}
 	names := inspect.TopicNames(topics)
 	group, _ := admin.DescribeGroup(ctx, c.Group.ID) // Counting the pending records reports this error.
-	named := slices.Concat(inspect.SourcePatterns(c), inspect.SubscribedSources(c, group), c.BusinessTopics(), c.Targets.Allow, selected)
+	named := slices.Concat(setup.SourceTopics(c), inspect.SubscribedSources(c, group), c.BusinessTopics(), c.Targets.Allow, selected)
 	hidden, err := inspect.Hidden(ctx, admin, named, names)
 	if err != nil {
 		return nil, err

@@ -26,18 +26,27 @@ const (
 
 var order = []string{Business, Delay, Retry, Redelivery, DeadLetters}
 
-// Stage describes a business topic, or one of its delay, retry, redelivery or dead-letter topics, with that topic's backlog. Its
-// exported fields are documented on the public type admin.Stage.
+// Stage describes a business topic or one of its delay, retry, redelivery and dead-letter topics. Unknown values are nil.
 type Stage struct {
-	Business, Stage, Topic string
-	EndOffset, Waiting     *int64
-	Estimated              bool
-	Groups                 []GroupLag
-	Oldest                 *time.Time
-	LastError, Unknown     string
-	Rate                   *float64 // offsets written per second; only a Survey sets it
-	Missing                bool     // the topic does not exist
-	Denied                 bool     // Waiting is unknown because an ACL is missing
+	Business string `json:"business"`
+	Stage    string `json:"stage"` // business, delay, retry, redelivery, dlq
+	Topic    string `json:"topic"`
+	// EndOffset is summed over the partitions and includes transaction markers.
+	EndOffset *int64 `json:"end_offset,omitempty"`
+	// Waiting counts the topic's waiting records. For a delay or retry topic, these are the pending records. For a business or
+	// redelivery topic, it is the largest consumer group lag. For a dead-letter topic, it is all retained records.
+	Waiting   *int64     `json:"waiting,omitempty"`
+	Estimated bool       `json:"estimated,omitempty"` // Waiting is an estimate
+	Groups    []GroupLag `json:"groups,omitempty"`
+	// Oldest is when the oldest waiting record was written or first failed. Snoozed records are left out.
+	Oldest *time.Time `json:"oldest,omitempty"`
+	// LastError is the newest record's error class, or its dead-letter reason.
+	LastError string `json:"last_error,omitempty"`
+	Unknown   string `json:"unknown,omitempty"` // why a value is missing
+
+	Rate    *float64 `json:"-"` // offsets written per second; only a Survey sets it
+	Missing bool     `json:"-"` // the topic does not exist
+	Denied  bool     `json:"-"` // Waiting is unknown because an ACL is missing
 
 	group string        // the consumer group that reads a redelivery topic
 	delay time.Duration // the delay of a fixed-delay retry topic, for sorting

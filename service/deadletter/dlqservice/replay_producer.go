@@ -146,8 +146,8 @@ func (o *replayProducer) confirmed(ctx context.Context, do func() error) error {
 // placedWrite holds the records of one attempt, each with its partition.
 type placedWrite struct {
 	byTarget map[string][]delay.Outgoing
-	results  []produce.Result // in the order of the given indexes; Partition is -1 for a record that is left out
-	unplaced error            // why records are left out
+	results  []produce.Written // in the order of the given indexes; Partition is -1 for a record that is left out
+	unplaced error             // why records are left out
 }
 
 // keylessRun is how many records without a key go to one partition in a row.
@@ -155,7 +155,7 @@ const keylessRun = 1000
 
 // place chooses the partitions and adds them to the intent. It leaves out the records of a partition whose end is unknown.
 func (o *replayProducer) place(ctx context.Context, records []delay.Outgoing, which []int, in *intent) (placedWrite, error) {
-	w := placedWrite{byTarget: map[string][]delay.Outgoing{}, results: make([]produce.Result, len(which))}
+	w := placedWrite{byTarget: map[string][]delay.Outgoing{}, results: make([]produce.Written, len(which))}
 	counts := map[string]int{}
 	for _, i := range which {
 		counts[records[i].Topic]++
@@ -183,7 +183,7 @@ func (o *replayProducer) place(ctx context.Context, records []delay.Outgoing, wh
 			continue
 		}
 		in.add(&r, p, ends)
-		w.results[n] = produce.Result{Partition: p, Offset: produce.NoOffset}
+		w.results[n] = produce.Written{Partition: p, Offset: produce.NoOffset}
 		r.Tag = &w.results[n]
 		if w.byTarget[r.Topic] == nil {
 			w.byTarget[r.Topic] = make([]delay.Outgoing, 0, counts[r.Topic])

@@ -5,7 +5,7 @@
 // Results come from the topics, never from the scheduler's own reports, so any scheduler can be measured. Memory
 // use is one bit for each record, plus histograms.
 //
-// Run waits for the goroutines that it starts. A Sender is safe for concurrent use; the other types are not.
+// Run waits for the goroutines that it starts. No type is safe for concurrent use.
 //
 // This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package measure

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/dev/load"
 )
 
 // judge reads the target and dead-letter topics from the start, and counts the delivered records and their lateness.
@@ -95,7 +96,7 @@ func (r *run) copy(ctx context.Context) error {
 
 type copier struct {
 	to     string
-	sender *Sender
+	sender *load.Sender
 
 	mu      sync.Mutex // guards what follows
 	copied  int

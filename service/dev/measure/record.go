@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/service/dev/load"
 )
 
 // LeastValue is the minimum size of a benchmark record's value, in bytes. A value begins with the record's number, due
@@ -40,7 +41,7 @@ func readMarker(r *delay.Record) (marker, error) {
 
 // makeRecord returns a benchmark record for a target. Its value holds m's number and times, padded to valueBytes.
 func makeRecord(m marker, target []byte, valueBytes int) delay.Outgoing {
-	value := Noise(m.append(make([]byte, 0, valueBytes)), m.number, valueBytes-LeastValue)
+	value := load.Noise(m.append(make([]byte, 0, valueBytes)), m.number, valueBytes-LeastValue)
 	return delay.Outgoing{
 		Key: fmt.Appendf(nil, "bench-%d", m.number), Value: value,
 		Headers: []delay.Header{

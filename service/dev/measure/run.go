@@ -11,6 +11,7 @@ import (
 	"delay-scheduler/internal/kafkaio/connection"
 	"delay-scheduler/internal/kafkaio/kafkaadmin"
 	"delay-scheduler/internal/kafkaio/produce"
+	"delay-scheduler/service/dev/load"
 )
 
 // Options configure Run.
@@ -184,8 +185,8 @@ func cancelled() context.Context {
 	return ctx
 }
 
-func (r *run) sender() (*Sender, error) {
-	return NewSender(produce.Options{Options: r.Cluster, Compression: r.Compression, Linger: r.Linger})
+func (r *run) sender() (*load.Sender, error) {
+	return load.NewSender(produce.Options{Options: r.Cluster, Compression: r.Compression, Linger: r.Linger})
 }
 
 // sample reads the scheduler's memory every second. The returned function stops it and returns the peak.

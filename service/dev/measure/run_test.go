@@ -59,7 +59,7 @@ func (s *toy) start(ctx context.Context) (stop func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sender, err := NewSender(produce.Options{Options: s.cluster})
+	sender, err := load.NewSender(produce.Options{Options: s.cluster})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (s *toy) start(ctx context.Context) (stop func() error, err error) {
 	}, nil
 }
 
-func (s *toy) read(ctx context.Context, fetcher *fetch.Fetcher, sender *Sender, partition int32) {
+func (s *toy) read(ctx context.Context, fetcher *fetch.Fetcher, sender *load.Sender, partition int32) {
 	stream := fetcher.Open(s.topics.Source, partition, 0)
 	defer stream.Close()
 	for {
@@ -95,7 +95,7 @@ func (s *toy) read(ctx context.Context, fetcher *fetch.Fetcher, sender *Sender, 
 	}
 }
 
-func (s *toy) forward(ctx context.Context, sender *Sender, r *delay.Record) error {
+func (s *toy) forward(ctx context.Context, sender *load.Sender, r *delay.Record) error {
 	m, err := readMarker(r)
 	if err != nil {
 		return err

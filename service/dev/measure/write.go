@@ -19,7 +19,7 @@ const wakeEach = 8
 
 // wake writes warm-up records that are due at once, and waits for their delivery. This ensures that a scheduler
 // has discovered the new topics before the measurement begins.
-func (r *run) wake(ctx context.Context, s *Sender) error {
+func (r *run) wake(ctx context.Context, s *load.Sender) error {
 	now := time.Now().UnixMilli()
 	var records []delay.Outgoing
 	for n := range max(wakeEach*int(r.Partitions), len(r.Topics.Targets)) {
@@ -50,7 +50,7 @@ func (r *run) wake(ctx context.Context, s *Sender) error {
 func (r *run) target(n int) string { return r.Topics.Targets[n%len(r.Topics.Targets)] }
 
 // write writes all records at the configured rate, and waits until they are acknowledged.
-func (r *run) write(ctx context.Context, s *Sender) error {
+func (r *run) write(ctx context.Context, s *load.Sender) error {
 	r.began = time.Now()
 	p := &generator{run: r, random: rand.New(rand.NewPCG(uint64(r.began.UnixNano()), 0)), sender: s}
 	for _, t := range r.Topics.Targets {
@@ -81,7 +81,7 @@ func (o *Options) plan() load.Plan {
 type generator struct {
 	*run
 	random   *rand.Rand
-	sender   *Sender
+	sender   *load.Sender
 	targets  [][]byte
 	sent     int
 	reported time.Time
