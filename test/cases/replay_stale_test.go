@@ -77,7 +77,7 @@ func TestSkippedRecordsNeitherFillTheLimitNorCountAsSent(t *testing.T) {
 	d := newDLQCLI(t)
 	d.create("pay", "pay-dlq")
 	letters := []*kgo.Record{{Topic: d.topic("pay-dlq"), Value: []byte("without a target"), Headers: []kgo.RecordHeader{
-		text("original-topic", d.topic("pay")), text("kafka_dlt-original-topic", "another"),
+		text("original-topic", d.topic("orders")), text("original-partition", "0"), text("original-offset", "7"), text("kafka_dlt-original-topic", d.topic("pay")),
 	}}}
 	for n := range 7 {
 		letter := d.paymentLetter(n, n)
