@@ -333,6 +333,9 @@ func TestTruncatedUserDataDoesNotFailTheAssignment(t *testing.T) {
 }
 
 func TestLargeGroupIsPlannedQuickly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("measures time, which the race detector multiplies")
+	}
 	for name, sizes := range map[string][]int{"1000 partitions": {500, 500}, "500 topics": slices.Repeat([]int{1, 3}, 250)} {
 		t.Run(name, func(t *testing.T) {
 			g := newPlannedGroup(t, sizes...)
