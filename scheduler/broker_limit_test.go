@@ -43,6 +43,7 @@ func (w *harness) startWithHoldAndNames(n int) {
 }
 
 func TestCommitsShrinkToWhatTheBrokerAccepts(t *testing.T) {
+	slow(t)
 	const n = 3000
 	for _, most := range []int{256, 300, 400, offset.MinProgressLimit, 600, 1000} {
 		t.Run(fmt.Sprint(most), func(t *testing.T) {
@@ -68,6 +69,7 @@ func TestCommitsShrinkToWhatTheBrokerAccepts(t *testing.T) {
 }
 
 func TestCommitThatCannotFitIsReportedWithTheFix(t *testing.T) {
+	slow(t)
 	for _, most := range []int{64, 120} { // With 120, the first commit fits.
 		t.Run(fmt.Sprint(most), func(t *testing.T) {
 			withBothModes(t, func(t *testing.T, w *harness) {
@@ -91,6 +93,7 @@ func TestCommitThatCannotFitIsReportedWithTheFix(t *testing.T) {
 }
 
 func TestStoredCommitAboveALoweredBrokerLimitIsReportedWithTheFix(t *testing.T) {
+	slow(t)
 	withBothModes(t, func(t *testing.T, w *harness) {
 		w.startWithHoldAndNames(100)
 		w.after(5 * time.Second)

@@ -65,6 +65,7 @@ func TestCacheReadsTheLogOnce(t *testing.T) {
 }
 
 func TestCacheIsFilledAgainAfterRestart(t *testing.T) {
+	slow(t)
 	for _, downtime := range []time.Duration{time.Second, 2 * time.Minute} {
 		t.Run(downtime.String(), func(t *testing.T) {
 			withCachedBacklog(t, func(t *testing.T, w *harness, _ *fakeLimiter) {
@@ -121,6 +122,7 @@ func TestCacheFreesSpaceOfRecordsThatAreNotSent(t *testing.T) {
 }
 
 func TestFixedDelayWritesNoCache(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.limit = small
 		w.useCache(8<<20, 256<<10)

@@ -11,6 +11,7 @@ import (
 
 // Regression test: a rate-limited lane asked for more payloads than fit, and each one that arrived evicted the others.
 func TestRateLimitedBacklogIsRefetchedOnce(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		const records, rate = 6000, 500
 		w.limit = 2 << 20

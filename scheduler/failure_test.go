@@ -47,6 +47,7 @@ func TestRecordsThatForwarderHandsBackUnsentAreResubmitted(t *testing.T) {
 }
 
 func TestBacklogBarelyDelaysOtherTarget(t *testing.T) {
+	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
 		w.out.refuse["parked"] = true
 		at := time.Now().Add(5 * time.Second).UnixMilli()

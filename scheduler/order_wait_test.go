@@ -128,6 +128,7 @@ func TestOverdueRecordsLeaveInDueOrderAfterRestart(t *testing.T) {
 }
 
 func TestOverdueRecordsLeaveInDueOrderWithoutRestart(t *testing.T) {
+	slow(t)
 	hide := func(w *harness) { w.topic.change(func() { w.topic.openAt = w.topic.end }) }
 	show := func(w *harness) {
 		w.topic.change(func() { w.topic.openAt = 0 })
@@ -198,6 +199,7 @@ func TestRecordsReadBeforeAnInterruptionWaitForThoseWrittenDuringIt(t *testing.T
 }
 
 func TestWaitForDueOrderIsBounded(t *testing.T) {
+	slow(t)
 	const readTime = 20 * time.Second
 	expiring := func(in time.Duration) delay.Header {
 		return header("delay-expires-at", strconv.FormatInt(time.Now().Add(in).UnixMilli(), 10))

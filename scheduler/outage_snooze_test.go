@@ -119,6 +119,7 @@ func opensBeside(t *testing.T, failing int, lag time.Duration, others ...crowd) 
 }
 
 func TestSnoozesNeitherOpenCircuitBreakerNorKeepItClosed(t *testing.T) {
+	slow(t)
 	for name, other := range map[string]crowd{
 		"snoozed again without retry-excused": {snoozed: true, answers: "s", bare: true},
 		"snoozed again after a failure":       {snoozed: true, count: 1, answers: "s"},
@@ -138,6 +139,7 @@ func TestSnoozesNeitherOpenCircuitBreakerNorKeepItClosed(t *testing.T) {
 }
 
 func TestRandomSnoozesDoNotChangeWhetherCircuitBreakerOpens(t *testing.T) {
+	slow(t)
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))

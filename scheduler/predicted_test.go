@@ -41,6 +41,7 @@ func TestCommitsStayPredictedUntilConversionEnds(t *testing.T) {
 
 // The old commit's exceptions lie beyond the index, so reading frees no room in it.
 func TestFullPredictedCommitWithFullIndexSavesProgress(t *testing.T) {
+	slow(t)
 	for _, name := range []string{"nearly-full", "full"} {
 		t.Run(name, func(t *testing.T) {
 			withUpgrade(t, name, func(t *testing.T, w *upgrade) {
@@ -207,6 +208,7 @@ func TestUpgradeDoesNotResendRecordsWithNullHeaders(t *testing.T) {
 
 // A commit without verdicts lists its rejected copies as complete. The scan must not let one of them end its original.
 func TestCompleteCopyBeyondFullIndexDoesNotEndItsOriginal(t *testing.T) {
+	slow(t)
 	withUpgrade(t, "rejected-copy", func(_ *testing.T, w *upgrade) {
 		w.fillIndex()
 		w.start()

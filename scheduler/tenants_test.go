@@ -40,6 +40,7 @@ func (w *harness) lateOf(offset int64) time.Duration {
 }
 
 func TestCampaignDelaysNoOtherTenant(t *testing.T) {
+	slow(t)
 	withTenants(t, 500, func(t *testing.T, w *harness, tenants *fakeTenants) {
 		w.start()
 		w.topic.addFor("campaign", 10_000, 300, 10*time.Second)
@@ -67,6 +68,7 @@ func TestCampaignDelaysNoOtherTenant(t *testing.T) {
 }
 
 func TestNewcomerPassesThousandBusyTenants(t *testing.T) {
+	slow(t)
 	withTenants(t, 100, func(t *testing.T, w *harness, _ *fakeTenants) {
 		w.start()
 		for i := range 5000 {
@@ -116,6 +118,7 @@ func TestBusyTenantsGetEqualTurnsWhateverTheirBacklogs(t *testing.T) {
 }
 
 func TestTenantsKeepTheirRatesAndLeaveTheRestToOthers(t *testing.T) {
+	slow(t)
 	withTenants(t, 500, func(t *testing.T, w *harness, tenants *fakeTenants) {
 		tenants.rates = map[string]int{"gold": 100, "*": 10}
 		w.limit = 4 << 20

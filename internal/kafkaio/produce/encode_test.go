@@ -126,10 +126,15 @@ func sealed(b kmsg.RecordBatch) []byte {
 func TestRequestsHaveSameBytesAsFranzGo(t *testing.T) {
 	names := slices.Sorted(maps.Keys(codecs))
 	topics := []string{"a", strings.Repeat("b", 126), strings.Repeat("c", 127), strings.Repeat("d", maxTopicName)}
-	for seed := range uint64(168) {
+	const versions = 7
+	seeds := uint64(len(names)) * versions // every codec with every version
+	if !testing.Short() {
+		seeds *= 4
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		name := names[seed%uint64(len(names))]
-		want := &kmsg.ProduceRequest{Version: 3 + int16(seed%7), Acks: -1, TimeoutMillis: rng.Int32()}
+		want := &kmsg.ProduceRequest{Version: 3 + int16(seed%versions), Acks: -1, TimeoutMillis: rng.Int32()}
 		if rng.IntN(2) == 0 {
 			want.TransactionID = new("transaction")
 		}
