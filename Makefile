@@ -78,7 +78,10 @@ narrowed = $(if $(filter ./...,$(PKG)),$1,$(PKG))
 # The packages that need no broker. Their slow tests are models and simulations.
 CORE := ./scheduler/... ./internal/offset ./bucket ./delay ./forward ./retry
 # The product's packages that start a goroutine, in their source or their tests.
-CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' '^[[:space:]]*go [[:alpha:]]|\.Go\>' $(filter-out ./bench/ ./examples/ ./test/,$(wildcard ./*/)))))
+START_GOROUTINES = $(sort $(dir $(shell grep -rlE --include='*.go' '^[[:space:]]*go [[:alpha:]]|\.Go\>' $(filter-out ./bench/ ./examples/ ./test/,$(wildcard ./*/)))))
+# Commands, pages and searches are not on a record's path, and take minutes under the race detector.
+OPERATOR_TOOLS := $(addprefix ./service/,admin/ cli/% console/% deadletter/api/ dev/% pending/% pendingapi/ schedules/manage/)
+CONCURRENT = $(filter-out $(OPERATOR_TOOLS),$(START_GOROUTINES))
 
 # SQLite is translated C, whose memory the race detector cannot see, so only its Go driver is
 # instrumented.
@@ -168,10 +171,10 @@ test: ## Run the quick tests, which need only Go
 
 # The two slowest packages start first.
 .PHONY: test-race
-test-race: ## Run the quick tests under the race detector, in the packages that start goroutines
+test-race: ## Run the quick tests under the race detector, in the packages that start goroutines, except operators' tools
 	@$(MAKE) --no-print-directory test RACE=1 PKG='$(call narrowed,./scheduler ./retry $(CONCURRENT))'
 
-# Their code can still run in the goroutines of a library, as an HTTP handler does. That of offset and delay cannot.
+# Code that starts no goroutine can still run in those of a library, as an HTTP handler does. That of offset and delay cannot.
 .PHONY: test-race-rest
 test-race-rest: ## Run the quick tests under the race detector, in the packages that test-race leaves out
 	@$(MAKE) --no-print-directory test RACE=1 EXCEPT='$(CONCURRENT) ./internal/offset ./delay'
