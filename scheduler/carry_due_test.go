@@ -1,7 +1,11 @@
 package scheduler
 
 import (
+	"cmp"
+	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,4 +190,61 @@ func TestLongRoundReturnsToRecordThatItLeftBehind(t *testing.T) {
 		w.crashAndRestart(0)
 		w.finish(2 * retention)
 	})
+}
+
+// Each pass reads the whole log, so it must bring a memory-full although records leave their places in the backlog meanwhile.
+func TestBacklogDrainsWhileItsRecordsAreCarriedOrCancelled(t *testing.T) {
+	slow(t)
+	for name, c := range map[string]struct {
+		retention time.Duration
+		dueOrder  bool
+		cancels   int // in a second
+		// least is how many records are sent within these seconds of the resume. A pass for each gap would send far fewer.
+		least, seconds int
+	}{
+		"carried, due order": {retention: 30 * time.Second, dueOrder: true, least: 14_000, seconds: 26},
+		"carried, log order": {retention: 30 * time.Second, least: 14_000, seconds: 26},
+		"cancelled":          {retention: time.Hour, dueOrder: true, cancels: 100, least: 7500, seconds: 6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHarness(t, func(t *testing.T, h *harness) {
+				h.in2003()
+				h.out.ordered = true
+				h.carrying(c.retention)
+				w := newVerifier(h)
+				t.Cleanup(func() { w.after(time.Minute) }) // Let the fake's slow reads finish.
+				w.limit = 3 << 20
+				w.source.DueOrder = c.dueOrder
+				w.topic.fetchSize = 4000
+				w.topic.appendWith(appendOutcome{lands: 250 * time.Millisecond})
+				w.topic.set(func(f *recallFaults) { f.wait = 400 * time.Millisecond })
+				limits := w.limits()
+				w.start()
+				r := rand.New(rand.NewPCG(1, 2))
+				var named []int64
+				for second := range 60 + c.seconds {
+					paused := second < 60
+					limits.set("a", Limit{Paused: paused})
+					for range 300 {
+						headers := append(delayHeaders("a", time.Duration(r.IntN(60_000))*time.Millisecond), header("trace", strings.Repeat("x", 200)))
+						if c.cancels > 0 {
+							named = append(named, w.topic.logEnd())
+							headers = append(headers, header("delay-name", fmt.Sprint(w.topic.logEnd())))
+						}
+						w.put(headers...)
+					}
+					for n := 0; n < c.cancels && !paused; n++ {
+						i := r.IntN(len(named))
+						w.cancel(fmt.Sprint(named[i]), named[i])
+						named = slices.Delete(named, i, i+1)
+					}
+					w.after(time.Second)
+				}
+				require.Greater(t, len(w.out.all()), c.least)
+				w.finish(2 * time.Minute)
+				byDue := func(a, b sent) int { return cmp.Compare(a.due, b.due) }
+				require.True(t, !c.dueOrder || slices.IsSortedFunc(w.out.all(), byDue))
+			})
+		})
+	}
 }

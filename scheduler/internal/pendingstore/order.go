@@ -532,7 +532,7 @@ func (b *backlog) sortIn(l *Lane, entries []bucket.Entry) {
 	if n := slices.IndexFunc(entries, needsEviction); n >= 0 {
 		b.evictFrom(l, entries[n].Key())
 		for i := n; i < len(entries); i++ {
-			b.evict(l, &entries[i])
+			b.evictLate(l, &entries[i])
 		}
 		entries = entries[:n]
 	}

@@ -429,8 +429,12 @@ func (s *Store) prefetchLead(least time.Duration) int64 {
 func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Wanted, Result) {
 	s.yieldPool()
 	s.mem.account.SetDemand(s.demand() + s.due.drainingRecords())
+	behind := s.allBehind()
+	if behind {
+		s.evictor.evictIndexed(math.MaxInt64, s.now)
+	}
 	due, ok := s.index.FarDue()
-	needed := ok && due-s.now <= s.prefetchLead(lead) && !s.indexHasLogOrder()
+	needed := ok && due-s.now <= s.prefetchLead(lead) && !s.indexHasLogOrder() && !behind
 	dst = s.due.prefetchEvicted(dst, needed && due > s.now)
 	if !needed {
 		return dst, Skipped
@@ -464,6 +468,22 @@ func (s *Store) Prefetch(dst []bucket.Wanted, lead time.Duration) ([]bucket.Want
 		}
 	}
 	return dst, result
+}
+
+// allBehind reports whether every target is sending a backlog that does not fit. Payloads in the index then only take its memory,
+// and are dropped when they fall due.
+func (s *Store) allBehind() bool {
+	var bytes int64
+	for _, l := range s.due.lanes.byID {
+		if l == nil || l.DLQ {
+			continue
+		}
+		if !s.due.drainsEvicted(l) || !s.backedUp(l) {
+			return false
+		}
+		bytes += int64(l.evicted.keys.Len()) * l.recordCost()
+	}
+	return bytes > max(s.mem.account.Free(), 0) && s.mayEvictDue()
 }
 
 // demand returns the number of indexed records if the partition needs a prefetch soon, and otherwise 0.
