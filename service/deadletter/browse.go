@@ -61,6 +61,8 @@ type GroupPage struct {
 	Groups []GroupTrend
 	// Total and Open count the groups and their open incidents on all pages.
 	Total, Open int64
+	// Unsearched counts the groups that Filter.Text leaves out because their headings are withheld.
+	Unsearched int64
 	// Start is when the first hour of GroupTrend.Hours begins. The last hour is the current one.
 	Start time.Time
 }

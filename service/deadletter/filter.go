@@ -43,6 +43,9 @@ type Filter struct {
 // HasContent reports whether the filter has a condition that only the record can answer: Payload, Fields or Headers.
 func (f *Filter) HasContent() bool { return !f.content().IsEmpty() }
 
+// Searches reports whether the filter looks into errors or records, so that it may fail to read some.
+func (f *Filter) Searches() bool { return f.Text != "" || f.HasContent() }
+
 func (f *Filter) content() contentfilter.Filter {
 	return contentfilter.Filter{Fields: f.Fields, Headers: f.Headers, Payload: f.Payload}
 }

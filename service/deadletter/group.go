@@ -28,7 +28,7 @@ type Group struct {
 	Reason  string     `json:"reason"`
 	Class   string     `json:"class,omitempty"`
 	Pattern string     `json:"pattern"` // the Fingerprint of the error message
-	Sample  string     `json:"sample"`  // the first incident's error message, verbatim; a later one's once that has expired
+	Sample  string     `json:"sample"`  // the first incident's error message, verbatim; a later one's once that has expired or is withheld
 	State   GroupState `json:"state"`
 	First   time.Time  `json:"first_seen"`
 	Last    time.Time  `json:"last_seen"`

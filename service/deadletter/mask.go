@@ -37,16 +37,16 @@ func maskRead(m *mask.Mask, i *Incident, rec *delay.Record) {
 	if recordview.HidesBareKey(m, rec) {
 		i.Key = []byte(mask.Hidden)
 	}
-	maskQuotedHeaders(m, i, rec)
+	if masked := m.Errors(rec); masked != rec {
+		i.setError(masked)
+	}
 	maskWithSecrets(m, i, m.SecretsOf(rec))
 }
 
-// maskQuotedHeaders hides what an incident's error quotes from the masked headers of its record.
-func maskQuotedHeaders(m *mask.Mask, i *Incident, rec *delay.Record) {
-	if masked := m.Errors(rec); masked != rec {
-		l := delay.ReadLetter(masked)
-		i.setFailure(mask.Failure{Reason: i.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail})
-	}
+// setError gives the incident the error in the headers of a record.
+func (i *Incident) setError(rec *delay.Record) {
+	l := delay.ReadLetter(rec)
+	i.setFailure(mask.Failure{Reason: i.Reason, Class: l.Class, Message: l.Message, Detail: l.Detail})
 }
 
 // maskStored masks an incident that was read from the store. Unlike MaskIncident, it keeps the error group under which
@@ -58,6 +58,35 @@ func maskStored(m *mask.Mask, i *Incident) {
 	i.Note = maskStoredNote(m, i.Note)
 	MaskIncident(m, i)
 	i.Group = group
+}
+
+// WithheldError takes the place of a stored error that may quote a value which has been masked since.
+const WithheldError = mask.Stars + " (stored before dead_letters.mask had all its names)"
+
+// WithheldClass returns what is shown of the class of such an error.
+func WithheldClass(class string) string {
+	if class == "" || mask.IsTypeName(class) {
+		return class
+	}
+	return mask.Stars
+}
+
+// Withhold replaces the incident's error with WithheldError.
+func (i *Incident) Withhold() {
+	i.Class = WithheldClass(i.Class)
+	if i.Cause() != "" {
+		i.Message = WithheldError
+		i.Detail = ""
+	}
+}
+
+// Withhold replaces the error group's heading with WithheldError.
+func (g *Group) Withhold() {
+	g.Class = WithheldClass(g.Class)
+	if g.Sample != "" {
+		g.Pattern = WithheldError
+		g.Sample = ""
+	}
 }
 
 // maskStoredNote masks a note again if it was masked before it was stored, as a precheck's answer is. An operator's own

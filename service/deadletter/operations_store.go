@@ -127,8 +127,8 @@ func (d *storeOperations) Stats(ctx context.Context, f Filter) (Stats, error) {
 	s, err := d.store.Stats(ctx, f)
 	s.Unreadable = content.unreadable
 	s.Miss = content.miss
-	if err == nil && d.mask.HidesClass() {
-		s.Classes = maskClasses(d.mask, s.Classes)
+	if classes := maskClasses(d.mask, s.Classes); !slices.Equal(classes, s.Classes) {
+		s.Classes = classes
 		s.Judge() // The advice names classes.
 	}
 	return s, err

@@ -17,10 +17,10 @@ type DetailView struct {
 	Gone     string             `json:"gone,omitempty"` // why the record is no longer in the topic
 }
 
-// detailView builds the detail view of a dead letter.
+// detailView builds the detail view of a dead letter. It takes the error from the record, because the store may withhold it.
 func detailView(ctx context.Context, v recordview.Viewer, i Incident, rec *delay.Record) DetailView {
 	group := i.Group
-	maskQuotedHeaders(v.Mask, &i, rec)
+	i.setError(v.Mask.Errors(rec))
 	secrets := v.Secrets(ctx, rec)
 	maskWithSecrets(v.Mask, &i, secrets)
 	i.Group = group

@@ -79,7 +79,7 @@ type Listing struct {
 	// line add why a search by record key did, for example because the time filter excludes that key's dead letters.
 	Miss string `json:"miss,omitempty"`
 	// Unreadable counts the dead letters between this page's cursor and the next that a filter by content could not search.
-	// They are not listed. A Scanner reports them in ScanStatus instead.
+	// The first page adds all that Filter.Text could not. They are not listed. A Scanner reports them in ScanStatus instead.
 	Unreadable int64 `json:"unreadable,omitempty"`
 }
 
@@ -106,7 +106,7 @@ type Change struct {
 type Changed struct {
 	Incidents int64 `json:"incidents"`
 	Groups    int64 `json:"groups"`
-	// Unreadable counts the dead letters that a filter by content could not search. They were not changed.
+	// Unreadable counts the dead letters that a filter by content or text could not search. They were not changed.
 	Unreadable int64 `json:"unreadable,omitempty"`
 	// Miss says why a filter by content found nothing.
 	Miss string `json:"miss,omitempty"`
@@ -141,7 +141,7 @@ type Stats struct {
 	Hours     []Tally  `json:"hours"`     // named by their start in RFC 3339; empty hours are omitted
 	Temporary float64  `json:"temporary"` // the fraction of incidents whose error a retry might have fixed; see the function Temporary
 	Advice    []string `json:"advice,omitempty"`
-	// Unreadable counts the dead letters that a filter by content could not search. A Scanner reports them in ScanStatus instead.
+	// Unreadable counts the dead letters that a filter by content or text could not search. A Scanner reports them in ScanStatus instead.
 	Unreadable int64 `json:"unreadable,omitempty"`
 	// Miss says why a filter by content found nothing. A Scanner reports that in ScanStatus instead.
 	Miss string `json:"miss,omitempty"`
@@ -181,6 +181,8 @@ type Store interface {
 	// ListMatching is like Querier.List, but lists only the matches. It calls match with further candidates until the page is
 	// full. All offsets are in ascending order.
 	ListMatching(ctx context.Context, f Filter, o Order, match func(candidates map[Log][]int64) (matches, unreadable map[Log][]int64, err error)) (Listing, error)
+	// Unsearched counts the incidents that the other conditions of a filter select, but whose errors are withheld from its Text.
+	Unsearched(ctx context.Context, f Filter) (int64, error)
 	// ReadTopics lists the topics that the store has ingested.
 	ReadTopics(ctx context.Context) ([]string, error)
 	// LeftOut lists the topics that have open dead letters in the store, but are left out of its answers.

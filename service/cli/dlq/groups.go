@@ -66,6 +66,13 @@ KEYS counts distinct record keys.
 			if err != nil {
 				return err
 			}
+			if f.Text != "" && !d.o.Scan {
+				counted, err := dlqfilter.Count(ctx, backend, f)
+				if err != nil {
+					return err
+				}
+				d.unreadable = counted.Unreadable
+			}
 			if len(groups) == 0 {
 				note(c, dlqfilter.ExplainNoGroups(ctx, backend, &f, states))
 			}

@@ -392,7 +392,7 @@ func (f *replayFlags) confirmResume(ctx context.Context, c *cobra.Command, backe
 	if was.State == deadletter.ReplayDone {
 		return fmt.Errorf("replay %s is done: %d sent, %d skipped; nothing is left to resume", was.ID, was.Sent, was.Skipped)
 	}
-	if was.Request.Filter.HasContent() {
+	if was.Request.Filter.Searches() {
 		f.doubtful = &was.Request
 	}
 	if f.yes {

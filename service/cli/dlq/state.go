@@ -50,6 +50,7 @@ var stateChanges = []stateChange{
 gets a new dead letter. Its dead letters are not changed.`,
 		examples: `  scheduler dlq ack 3f2a91c0 --note "I am calling the provider"
   scheduler dlq ack payments-dlq -c scheduler.yaml`,
+		from: []deadletter.State{deadletter.Open},
 	},
 	{
 		action: deadletter.Resolve, done: "resolved", short: "Close dead letters that were handled without a replay",
@@ -162,13 +163,18 @@ func countInStates(ctx context.Context, backend deadletter.Operations, f deadlet
 func (change *stateChange) preview(ctx context.Context, c *cobra.Command, backend deadletter.Operations, f deadletter.Filter, output string) error {
 	noun := "dead letter"
 	field := "incidents"
+	var groups []deadletter.Group
+	var err error
+	if change.action == deadletter.Ack {
+		if groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen}); err != nil {
+			return err
+		}
+	}
 	counted, err := countInStates(ctx, backend, f, change.from)
 	n := counted.Count
 	note(c, counted.Miss)
 	warnUnreadable(c.ErrOrStderr(), counted.Unreadable)
 	if change.action == deadletter.Ack {
-		var groups []deadletter.Group
-		groups, err = backend.Groups(ctx, f, []deadletter.GroupState{deadletter.GroupOpen})
 		noun = "group"
 		field = "groups"
 		n = int64(len(groups))

@@ -26,6 +26,7 @@ type groupList struct {
 	Groups      []groupRow
 	Pager       pager
 	Miss        string // why a search by record key found nothing
+	Unsearched  int64  // see deadletter.GroupPage
 }
 
 type groupRow struct {
@@ -71,6 +72,7 @@ func showGroups(ctx context.Context, r *request) (web.Response, error) {
 	}
 	list.Total = found.Total
 	list.Open = found.Open
+	list.Unsearched = found.Unsearched
 	list.Pager = p.pager(groupsRoute, "page", q.Offset, pageSize, len(found.Groups), int64(q.Offset+pageSize) < found.Total)
 	narrowing := []string{"key", "since", "until", "replay", "again"}
 	list.Selection = parameters{Values: encode(&q.Filter)}.only(narrowing...)

@@ -21,7 +21,7 @@ type Counted struct {
 
 // Count counts the matching dead letters.
 func Count(ctx context.Context, from Counter, f deadletter.Filter) (Counted, error) {
-	if !f.HasContent() {
+	if !f.Searches() {
 		n, err := from.Count(ctx, f)
 		return Counted{Count: n}, err
 	}

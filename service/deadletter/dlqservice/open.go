@@ -132,11 +132,11 @@ func openStore(ctx context.Context, c *config.Config, cacheMiB int, log *zap.Log
 		if err := os.MkdirAll(d.DataDir, 0o700); err != nil {
 			return nil, fmt.Errorf("create the directory of the incident store (dead_letters.data_dir): %w", err)
 		}
-		return store.Open(ctx, store.Options{URL: path, CacheMiB: cacheMiB, Hide: c.IsForeignDeadLetter}, log)
+		return store.Open(ctx, store.Options{URL: path, CacheMiB: cacheMiB, Hide: c.IsForeignDeadLetter, Mask: d.Mask}, log)
 	}
 	url, err := setup.Secret("dead_letters.store", d.Store, d.StoreFile, log)
 	if err != nil {
 		return nil, err
 	}
-	return store.Open(ctx, store.Options{URL: url(), CurrentURL: url, Hide: c.IsForeignDeadLetter}, log)
+	return store.Open(ctx, store.Options{URL: url(), CurrentURL: url, Hide: c.IsForeignDeadLetter, Mask: d.Mask}, log)
 }

@@ -45,8 +45,8 @@ func assignGroups(ctx context.Context, t *txn, dead []*incoming) ([]*groupBatch,
 		return nil, err
 	}
 	for _, d := range dead {
-		if d.group.id == 0 {
-			if err := d.group.begin(ctx, t, d.Incident); err != nil {
+		if d.group.id == 0 || d.group.withheld {
+			if err := d.group.takeHeading(ctx, t, d); err != nil {
 				return nil, err
 			}
 		}
@@ -63,7 +63,7 @@ func loadGroups(ctx context.Context, t *txn, byID map[deadletter.GroupID]*groupB
 		}
 		found, err := all(ctx, t, q.add(")"), func(row *sql.Rows) (*groupBatch, error) {
 			var sketch []byte
-			c, err := scanCause(row, t.now, &sketch)
+			c, err := scanCause(row, t, &sketch)
 			if err != nil {
 				return nil, err
 			}
@@ -101,18 +101,24 @@ func loadBranches(ctx context.Context, t *txn, groups []*groupBatch) error {
 	return err
 }
 
-// begin inserts a new error group, with the reason, class, pattern and sample message of its first incident.
-func (a *groupBatch) begin(ctx context.Context, t *txn, first *deadletter.Incident) error {
-	_, pattern := deadletter.GroupOf(first)
-	a.Topic = clean(first.Position.Topic)
-	a.Reason = clean(string(first.Reason))
-	a.Class = clean(first.Class)
+// takeHeading gives an error group the reason, class, pattern and sample message of an incident. It inserts a new group.
+func (a *groupBatch) takeHeading(ctx context.Context, t *txn, d *incoming) error {
+	_, pattern := deadletter.GroupOf(d.Incident)
+	a.Topic = clean(d.Position.Topic)
+	a.Reason = clean(string(d.Reason))
+	a.Class = clean(d.Class)
 	a.Pattern = clean(pattern)
-	a.Sample = clean(first.Cause())
+	a.Sample = clean(d.Cause())
+	a.withheld = false
+	if a.id != 0 { // It has this class and pattern already, because its id derives from them.
+		_, err := do(ctx, t, sqlf("update cause set heading_log = ?, heading_off = ? where id = ?", d.log, d.Position.Offset, a.id))
+		return err
+	}
+	a.sample = a.Sample
 	a.State = deadletter.GroupOpen
-	return one(ctx, t, sqlf("insert into cause (code, topic, reason, class, state, first, last, count, open, keys, pattern, sample)"+
-		" values (?, ?, ?, ?, 0, 0, 0, 0, 0, 0, ?, ?) returning id",
-		string(a.ID), a.Topic, a.Reason, a.Class, a.Pattern, a.Sample), &a.id)
+	return one(ctx, t, sqlf("insert into cause (code, topic, reason, class, state, first, last, count, open, keys, pattern, sample, heading_log, heading_off)"+
+		" values (?, ?, ?, ?, 0, 0, 0, 0, 0, 0, ?, ?, ?, ?) returning id",
+		string(a.ID), a.Topic, a.Reason, a.Class, a.Pattern, a.Sample, d.log, d.Position.Offset), &a.id)
 }
 
 // branch returns the row id of a subset of this error group: the incidents with the origin and replay target in w. If the

@@ -62,8 +62,16 @@ func (s *Store) GroupPage(ctx context.Context, g deadletter.GroupQuery) (page de
 			return err
 		}
 		// Select and sort only the ids of the error groups. Their long text columns are read later, for the requested page only.
-		q := sqlf("select c.id, c.open from cause c where ")
-		where(q)
+		q := sqlf("select c.id, c.open from cause c where " + where)
+		if g.Filter.Text != "" {
+			in, part := t.engine.search(g.Filter.Text)
+			q.add(" and ("+in("c.class")+" or "+t.searchable(headingMask)+
+				" and ("+in("c.pattern")+" or "+in(headingMessage)+" or "+in(headingDetail)+"))", part, part, part, part)
+			unsearched := sqlf("select count(*) from cause c where "+where).add(" and not ("+in("c.class")+" or "+t.searchable(headingMask)+")", part)
+			if err := one(ctx, t, unsearched, &page.Unsearched); err != nil {
+				return err
+			}
+		}
 		selected, err := all(ctx, t, q.add(" order by "+order), func(row *sql.Rows) (id int64, err error) {
 			var open int64
 			err = row.Scan(&id, &open)
@@ -80,28 +88,19 @@ func (s *Store) GroupPage(ctx context.Context, g deadletter.GroupQuery) (page de
 	return page, err
 }
 
-// groupCondition returns the SQL condition that selects the query's error groups, aliased as c.
-func groupCondition(ctx context.Context, t *txn, g deadletter.GroupQuery) (condition, error) {
+// groupCondition returns the SQL condition that selects the query's error groups, aliased as c, whatever its text.
+func groupCondition(ctx context.Context, t *txn, g deadletter.GroupQuery) (string, error) {
 	f := g.Filter
 	f.Text = ""
 	selected, err := causeCondition(ctx, t, f)
-	if err != nil {
-		return nil, err
+	if len(g.States) == 0 {
+		return selected, err
 	}
-	return func(q *query) {
-		q.add(selected)
-		if len(g.States) > 0 {
-			var codes []int
-			for _, state := range g.States {
-				codes = append(codes, groupCode(state))
-			}
-			q.add(" and c.state in " + ids(codes))
-		}
-		if g.Filter.Text != "" {
-			in, part := t.engine.search(g.Filter.Text)
-			q.add(" and ("+in("c.class")+" or "+in("c.pattern")+" or "+in("c.sample")+")", part, part, part)
-		}
-	}, nil
+	var codes []int
+	for _, state := range g.States {
+		codes = append(codes, groupCode(state))
+	}
+	return selected + " and c.state in " + ids(codes), err
 }
 
 // readTrends fills a page with error groups and their hourly counts. causes has the groups' row ids, in page order.
@@ -110,7 +109,7 @@ func readTrends(ctx context.Context, t *txn, page *deadletter.GroupPage, causes 
 	page.Start = moment(first * hour)
 	page.Groups = make([]deadletter.GroupTrend, len(causes))
 	_, err := all(ctx, t, sqlf(selectCause+" from cause c where c.id in "+ids(causes)), func(row *sql.Rows) (cause, error) {
-		c, err := scanCause(row, t.now)
+		c, err := scanCause(row, t)
 		if err == nil {
 			page.Groups[slices.Index(causes, c.id)].Group = c.Group
 		}

@@ -151,16 +151,16 @@ func countGroups(ctx context.Context, t *txn, stats *deadletter.Stats, branches 
 	reasons := tallies{}
 	classes := tallies{}
 	var temporary int64
-	q := sqlf("select b.id, c.topic, c.reason, c.class, c.pattern from branch b join cause c on c.id = b.cause where b.id in " +
+	q := sqlf("select b.id, c.topic, c.reason, c.class, c.pattern, " + headingMask + " from branch b join cause c on c.id = b.cause where b.id in " +
 		ids(slices.Collect(maps.Keys(branches))))
 	_, err := all(ctx, t, q, func(row *sql.Rows) (_ struct{}, err error) {
-		var id int64
+		var id, mask int64
 		var topic, reason, class, pattern string
-		err = row.Scan(&id, &topic, &reason, &class, &pattern)
+		err = row.Scan(&id, &topic, &reason, &class, &pattern, &mask)
 		n := branches[id]
 		topics[topic] += n
 		reasons[reason] += n
-		classes[class] += n
+		classes[t.shownClass(class, mask)] += n
 		if deadletter.Temporary(class, pattern) {
 			temporary += n
 		}
@@ -197,13 +197,16 @@ func (s *Store) Bundles(ctx context.Context, r deadletter.Request, limit int32) 
 		if err != nil {
 			return err
 		}
-		q := sqlf("select c.topic, c.class, b.born, b.target_group, coalesce(b.target, ''), b.doubt, b.target is null, n.state, n.limited, n.count from ("+
+		q := sqlf("select c.topic, c.class, b.born, b.target_group, coalesce(b.target, ''), b.doubt, b.target is null, n.state, n.limited, n.count, "+
+			headingMask+" from ("+
 			"select branch, state, case when replays >= ? then 1 else 0 end as limited, cast(sum(count) as bigint) as count from ", limit)
 		sc.counted(q)
 		q.add(" group by 1, 2, 3) n join branch b on b.id = n.branch join cause c on c.id = b.cause order by n.branch, n.state, n.limited")
 		bundles, err = all(ctx, t, q, func(row *sql.Rows) (b deadletter.Bundle, err error) {
 			var state, limited int
-			err = row.Scan(&b.Topic, &b.Class, &b.Born, &b.TargetGroup, &b.Route.Target, &b.Route.Doubt, &b.RouteUnknown, &state, &limited, &b.Count)
+			var mask int64
+			err = row.Scan(&b.Topic, &b.Class, &b.Born, &b.TargetGroup, &b.Route.Target, &b.Route.Doubt, &b.RouteUnknown, &state, &limited, &b.Count, &mask)
+			b.Class = t.shownClass(b.Class, mask)
 			b.State = states[state]
 			b.Limited = limited != 0
 			return b, err

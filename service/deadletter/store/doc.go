@@ -15,5 +15,7 @@
 //	run       offsets that a replay wrote, to link second failures (trace.go)
 //	decision  the history of changes and silences, with decision_cause (per group)
 //
+// Each error is stored with the mask that was applied to it (mask.go).
+//
 // This package is a part of the service. docs/reference/libraries.md lists the packages for applications.
 package store

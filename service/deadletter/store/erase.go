@@ -24,7 +24,7 @@ type quoting struct{ causes, replays []int64 }
 func findQuoting(ctx context.Context, t *txn, log int64, offsets []int64) (q quoting, err error) {
 	which := "i.log = ? and i.off in " + ids(offsets)
 	q.causes, err = all(ctx, t, sqlf("select distinct c.id from incident i join branch b on b.id = i.branch join cause c on c.id = b.cause"+
-		" where "+which+" and "+hasSample, log), number)
+		" where "+which+" and ("+hasSample+" or i.log = c.heading_log and i.off = c.heading_off)", log), number)
 	if err != nil {
 		return q, err
 	}
@@ -65,7 +65,7 @@ func replaceSamples(ctx context.Context, t *txn, causes []int64) error {
 			return err
 		}
 	}
-	return nil
+	return replaceHeadings(ctx, t, causes)
 }
 
 func eraseFromReplays(ctx context.Context, t *txn, replays []int64) error {

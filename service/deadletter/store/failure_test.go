@@ -229,7 +229,7 @@ func TestRetryAfterLostSQLCommitResponseStoresIncidentOnce(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			news, err := insertIncidents(t.Context(), tx, dead)
+			news, err := insertIncidents(t.Context(), tx, dead, 0)
 			s.doubt.Store(doubtOf([]deadletter.Page{page}, news)) // Remember the attempt, as Add does when a commit fails.
 			proxy.DropResponses()
 			return err

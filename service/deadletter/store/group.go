@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/service/deadletter"
 )
 
@@ -19,32 +20,41 @@ func groupCode(s deadletter.GroupState) int { return slices.Index(groupStates, s
 // cause is a stored error group (SQL table "cause"), including the columns that only the store uses.
 type cause struct {
 	deadletter.Group
-	id     int64
-	recent minutes
-	sketch []byte
+	id       int64
+	recent   minutes
+	sketch   []byte
+	sample   string // as it is stored; Group.Sample is that of the heading
+	withheld bool   // the heading has an outdated mask
 }
 
 const selectCause = `select c.id, c.code, c.topic, c.reason, c.class, c.state, c.first, c.last, c.count, c.open, c.keys,
-	c.silence, c.changed_by, c.note, c.pattern, c.sample, c.recent`
+	c.silence, c.changed_by, c.note, c.pattern, c.sample, c.recent, ` + headingMask + ", " + headingMessage + ", " + headingDetail
 
 // scanCause scans the columns of selectCause, and any further columns into more.
-func scanCause(row *sql.Rows, now time.Time, more ...any) (c cause, err error) {
+func scanCause(row *sql.Rows, t *txn, more ...any) (c cause, err error) {
 	var state int
-	var first, last, silence int64
+	var first, last, silence, mask int64
 	var recent []byte
+	var heading deadletter.Incident
 	err = row.Scan(append([]any{
 		&c.id, &c.ID, &c.Topic, &c.Reason, &c.Class, &state, &first, &last, &c.Count, &c.Open, &c.Keys,
-		&silence, &c.By, &c.Note, &c.Pattern, &c.Sample, &recent,
+		&silence, &c.By, &c.Note, &c.Pattern, &c.sample, &recent, &mask, &heading.Message, &heading.Detail,
 	}, more...)...)
 	if err != nil {
 		return cause{}, err
+	}
+	heading.Reason = delay.Reason(c.Reason)
+	c.Sample = heading.Cause()
+	c.withheld = t.isOutdated(mask)
+	if c.withheld {
+		c.Withhold()
 	}
 	c.State = groupStates[state]
 	c.First = moment(first)
 	c.Last = moment(last)
 	c.Silence = moment(silence)
 	c.recent = readMinutes(recent)
-	c.Rate = float64(c.recent.since(now))
+	c.Rate = float64(c.recent.since(t.now))
 	// Cap the estimate of distinct keys at the number of incidents, because it still counts the keys of expired incidents.
 	c.Keys = min(c.Keys, c.Count)
 	return c, nil

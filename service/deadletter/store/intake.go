@@ -76,6 +76,10 @@ func position(ctx context.Context, t *txn, log deadletter.Log) (id, next int64, 
 
 func (s *Store) add(ctx context.Context, pages []deadletter.Page) (news []deadletter.News, err error) {
 	err = s.write(ctx, "store incidents", func(t *txn) error {
+		mask, err := noteMask(ctx, t, s.mask)
+		if err != nil {
+			return err
+		}
 		var dead []*incoming
 		for i := range pages {
 			found, err := advanceLog(ctx, t, &pages[i])
@@ -87,7 +91,7 @@ func (s *Store) add(ctx context.Context, pages []deadletter.Page) (news []deadle
 		if len(dead) == 0 {
 			return nil
 		}
-		news, err = insertIncidents(ctx, t, dead)
+		news, err = insertIncidents(ctx, t, dead, mask)
 		return err
 	})
 	return news, err
@@ -186,7 +190,7 @@ func withoutStored(ctx context.Context, t *txn, log int64, incidents []deadlette
 }
 
 // insertIncidents stores new incidents, links them to replays, and updates the counts and the error groups.
-func insertIncidents(ctx context.Context, t *txn, dead []*incoming) ([]deadletter.News, error) {
+func insertIncidents(ctx context.Context, t *txn, dead []*incoming, mask int64) ([]deadletter.News, error) {
 	groups, err := assignGroups(ctx, t, dead)
 	if err != nil {
 		return nil, err
@@ -207,7 +211,7 @@ func insertIncidents(ctx context.Context, t *txn, dead []*incoming) ([]deadlette
 		if err != nil {
 			return nil, err
 		}
-		rows[n] = incidentRow(d.Incident, d.log, branch, d.group.Sample, d.again)
+		rows[n] = incidentRow(d.Incident, d.log, branch, d.group.sample, d.again, mask)
 		counts[tallyKey{branch, millis(d.Died) / hour, open, int64(d.Attempts), int64(d.Replays)}]++
 		d.group.take(d.Incident, t.now)
 	}

@@ -225,7 +225,7 @@ func incidentsAt(ctx context.Context, t *txn, keys []sortKey) ([]deadletter.Inci
 		// SQLite does not reorder a cross join, so it looks up only the wanted rows.
 		q.add(") " + selectIncident + " from wanted w cross join incident i join log l on l.id = i.log" +
 			" join branch b on b.id = i.branch join cause c on c.id = b.cause where i.log = w.log and i.off = w.off")
-		read, err := all(ctx, t, q, scanIncident)
+		read, err := all(ctx, t, q, t.scanIncident)
 		if err != nil {
 			return nil, err
 		}
@@ -304,7 +304,7 @@ func selectedCauses(ctx context.Context, t *txn, f deadletter.Filter) ([]cause, 
 		return nil, err
 	}
 	q := sqlf(selectCause + " from cause c where " + selected + " order by " + mostOpenFirst)
-	return all(ctx, t, q, func(row *sql.Rows) (cause, error) { return scanCause(row, t.now) })
+	return all(ctx, t, q, func(row *sql.Rows) (cause, error) { return scanCause(row, t) })
 }
 
 const mostOpenFirst = "c.open desc, c.count desc, c.last desc, c.code"

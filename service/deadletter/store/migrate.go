@@ -22,6 +22,7 @@ var files embed.FS
 type migrations struct {
 	dialect database.Dialect
 	folder  string
+	int64   string // the SQL type
 }
 
 // errVersion means that the database has a newer schema than this program supports.
@@ -59,6 +60,35 @@ func (s *Store) migrate(ctx context.Context) error {
 		}
 		last = have
 	}
+}
+
+// addColumns adds the columns of mask.go if they are missing. They have no schema version, because 1.1.0 refuses a newer one,
+// which would prevent a rollback. It ignores them, and they allow null.
+func (s *Store) addColumns(ctx context.Context) error {
+	const doing = "migrate the incident store"
+	for _, c := range []struct{ table, name, kind string }{
+		{"version", "masks", "text"},
+		{"incident", "mask", "integer"},
+		{"cause", "heading_log", "integer"},
+		{"cause", "heading_off", s.engine.migrations().int64},
+	} {
+		run := func(statement string) func(*txn) error {
+			return func(t *txn) error {
+				_, err := do(ctx, t, sqlf(statement))
+				return err
+			}
+		}
+		exists := func() bool { return s.read(ctx, doing, run("select "+c.name+" from "+c.table+" where 1 = 0")) == nil }
+		if exists() {
+			continue
+		}
+		// One table in a transaction cannot deadlock with the queries of a running process.
+		err := s.write(ctx, doing, run("alter table "+c.table+" add column "+c.name+" "+c.kind))
+		if err != nil && !exists() { // Otherwise another process has added it first.
+			return err
+		}
+	}
+	return nil
 }
 
 // versions wraps the table in which goose, the migration library, records schema versions. The wrapper makes it an

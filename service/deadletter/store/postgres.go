@@ -61,7 +61,7 @@ func (p *postgres) makeSchema(ctx context.Context, db *sql.DB) error {
 }
 
 func (p *postgres) migrations() migrations {
-	return migrations{database.DialectPostgres, "migrations/postgres"}
+	return migrations{database.DialectPostgres, "migrations/postgres", "bigint"}
 }
 
 // lockForWriting takes the write lock, and makes the server end the transaction after 30 s of silence. Otherwise a writer whose

@@ -65,6 +65,7 @@ var incidentColumns = []column{
 	{"replayed_at", numbers},
 	{"died_again", numbers},
 	{"arrived", numbers},
+	{"mask", numbers},
 }
 
 // keySlots is the number of hash buckets for record keys. The database indexes the bucket instead of the key, because random
@@ -77,7 +78,7 @@ func cutKey(key []byte) []byte { return key[:min(len(key), deadletter.MaxKey)] }
 
 // incidentRow returns an incident's values for incidentColumns. A message that equals its error group's sample
 // message is stored as NULL, to save space.
-func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again int64) []any {
+func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again, mask int64) []any {
 	var slot, key, message, replay, arrived any
 	if !i.Arrival.At.IsZero() {
 		arrived = millis(i.Arrival.At)
@@ -98,7 +99,7 @@ func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again
 		int64(i.Attempts), int64(i.Replays), int64(i.Size), slot, key,
 		message, clean(i.Detail), int64(i.Born.Partition), i.Born.Offset,
 		int64(i.Previous.Partition), i.Previous.Offset, millis(i.FirstFailure),
-		clean(i.ReplayedFrom.String()), millis(i.ReplayedAt), replay, arrived,
+		clean(i.ReplayedFrom.String()), millis(i.ReplayedAt), replay, arrived, mask,
 	}
 }
 
@@ -107,7 +108,7 @@ func incidentRow(i *deadletter.Incident, log, branch int64, sample string, again
 const selectIncident = `select l.cluster, l.topic_id, l.topic, l.partition, i.off, c.code, i.state, i.died,
 	i.key, i.size, c.reason, i.detail, c.class, coalesce(i.message, c.sample), i.attempts, b.target_group,
 	b.born, i.born_partition, i.born_offset, b.previous, i.previous_partition, i.previous_offset,
-	i.first_failure, i.replays, i.replayed_from, i.replayed_at, i.note, i.log, coalesce(b.target, ''), b.doubt,
+	i.first_failure, i.replays, i.replayed_from, i.replayed_at, i.note, i.log, coalesce(b.target, ''), b.doubt, ` + incidentMask + `,
 	coalesce((select r.name from item t join replay r on r.id = t.replay
 		where t.log = i.log and t.off = i.off order by t.replay desc limit 1), '')`
 
@@ -118,18 +119,21 @@ type listed struct {
 	died int64
 }
 
-func scanIncident(row *sql.Rows) (f listed, err error) {
+func (t *txn) scanIncident(row *sql.Rows) (f listed, err error) {
 	var topicID []byte
 	var state int
-	var firstFailure, replayedAt int64
+	var firstFailure, replayedAt, mask int64
 	var from string
 	i := &f.Incident
 	err = row.Scan(&i.Cluster, &topicID, &i.Position.Topic, &i.Position.Partition, &i.Position.Offset, &i.Group, &state, &f.died,
 		&i.Key, &i.Size, &i.Reason, &i.Detail, &i.Class, &i.Message, &i.Attempts, &i.TargetGroup,
 		&i.Born.Topic, &i.Born.Partition, &i.Born.Offset, &i.Previous.Topic, &i.Previous.Partition, &i.Previous.Offset,
-		&firstFailure, &i.Replays, &from, &replayedAt, &i.Note, &f.log, &i.Target, &i.Doubt, &i.Replay)
+		&firstFailure, &i.Replays, &from, &replayedAt, &i.Note, &f.log, &i.Target, &i.Doubt, &mask, &i.Replay)
 	if err != nil {
 		return listed{}, err
+	}
+	if t.isOutdated(mask) {
+		i.Withhold()
 	}
 	copy(i.TopicID[:], topicID)
 	i.State = states[state]

@@ -209,7 +209,7 @@ func causesOf(ctx context.Context, t *txn, groups []deadletter.GroupID) ([]int64
 func textCondition(t *txn, text string) condition {
 	in, part := t.engine.search(text)
 	return func(q *query) {
-		q.add("("+in("i.message")+" or "+in("i.detail")+" or i.message is null and i.branch in"+
+		q.add(t.searchable(incidentMask)+" and ("+in("i.message")+" or "+in("i.detail")+" or i.message is null and i.branch in"+
 			" (select b.id from branch b join cause c on c.id = b.cause where "+in("c.sample")+"))", part, part, part)
 	}
 }

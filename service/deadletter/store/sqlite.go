@@ -158,7 +158,7 @@ func (f *sqliteFile) claim(ctx context.Context, db *sql.DB) error {
 var errForeign = errors.New("is a database of another program: name another file for the incident store")
 
 func (f *sqliteFile) migrations() migrations {
-	return migrations{database.DialectSQLite3, "migrations/sqlite"}
+	return migrations{database.DialectSQLite3, "migrations/sqlite", "integer"}
 }
 
 const (

@@ -12,6 +12,7 @@ import (
 
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/deadletter"
+	"delay-scheduler/service/recordview/mask"
 )
 
 // Options configure a Store.
@@ -29,6 +30,8 @@ type Options struct {
 	Patience time.Duration
 	// Hide matches the topics whose incidents are kept, but left out of queries, changes and new replays. It may be nil.
 	Hide func(topic string) bool
+	// Mask has the patterns by which added incidents are masked. An error that was stored without one of them is withheld.
+	Mask []string
 	// CacheMiB is the page cache of each connection to SQLite, which no memory limit of Go covers; 0: 8.
 	CacheMiB int
 }
@@ -40,6 +43,7 @@ type Store struct {
 	now    func() time.Time
 	log    *zap.Logger
 	hide   func(topic string) bool
+	mask   []string // the names of Options.Mask
 	// turn is a semaphore of size one that queues this process's writers. Waiting in the database would be
 	// unfair (SQLite) or cost a connection for each writer (PostgreSQL).
 	turn  chan struct{}
@@ -105,6 +109,10 @@ func Open(ctx context.Context, o Options, log *zap.Logger) (*Store, error) {
 	if err := s.migrate(ctx); err != nil {
 		return nil, errors.Join(s.explain(ctx, "migrate the incident store", err), s.Close())
 	}
+	if err := s.addColumns(ctx); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	s.mask = mask.New(o.Mask).Names() // From now on each transaction reads a column that the migration adds.
 	return s, nil
 }
 
@@ -123,6 +131,7 @@ type txn struct {
 	// machineNow is the time for heartbeats, which a step of the test clock must not expire.
 	machineNow time.Time
 	hide       func(topic string) bool // see Options.Hide
+	outdated   []int64                 // see outdatedMasks
 }
 
 // write runs f in a transaction that excludes all other writers. doing names the operation in errors.
@@ -152,7 +161,12 @@ func (s *Store) run(ctx context.Context, doing string, tx *sql.Tx, err error, f 
 		return s.explain(ctx, doing, err)
 	}
 	now := s.now()
-	if err := f(&txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now, hide: s.hide}); err != nil {
+	t := &txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now, hide: s.hide}
+	t.outdated, err = outdatedMasks(ctx, t, s.mask)
+	if err == nil {
+		err = f(t)
+	}
+	if err != nil {
 		_ = tx.Rollback() // Ignore this error: err says what went wrong.
 		return s.explain(ctx, doing, err)
 	}
