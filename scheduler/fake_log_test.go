@@ -302,7 +302,7 @@ func (s *fakeStream) give(b kafkaio.Batch) bool {
 func lent(records []delay.Record) (lent []delay.Record, release func()) {
 	size, count := 0, 0
 	for _, r := range records {
-		size, count = size+len(r.Key)+len(r.Value)+headerBytes(r.Headers), count+len(r.Headers)
+		size, count = size+len(r.Key)+len(r.Value)+delay.HeaderBytes(r.Headers), count+len(r.Headers)
 	}
 	buffer, headers := make([]byte, 0, size), make([]delay.Header, 0, count)
 	own := func(b []byte) []byte {

@@ -20,13 +20,8 @@ type Edit struct {
 	RemoveHeaders []string          `json:"remove_headers,omitempty"`
 }
 
-// Difference is one field, line or header that an edit changes. Sensitive values in Before and After are masked.
-type Difference struct {
-	Field  string `json:"field"`  // such as value.items[0].sku, value line 3 or header type
-	Change string `json:"change"` // added, removed or changed
-	Before string `json:"before,omitempty"`
-	After  string `json:"after,omitempty"`
-}
+// Difference is one field, line or header that an edit changes.
+type Difference = edit.Difference
 
 // EditedRecord is the entry in a replay's history for one edited dead letter: its position and what was changed.
 type EditedRecord struct {
@@ -155,18 +150,14 @@ func (d *storeOperations) sealEdit(ctx context.Context, r *Request) ([]Differenc
 	r.Edit = nil
 	r.Sealed = &SealedEdit{Record: editedRecord(at, found)}
 	r.Sealed.Patch, err = patch.Seal(rec)
-	all := make([]Difference, len(found))
-	for i := range found {
-		all[i] = Difference(found[i])
-	}
-	return all, err
+	return found, err
 }
 
 // editedRecord builds the history entry for an edited dead letter. It limits the number and the length of the listed changes.
 func editedRecord(at delay.Position, all []edit.Difference) EditedRecord {
 	r := EditedRecord{Position: at, More: max(len(all)-maxDifferences, 0)}
 	for _, d := range all[:len(all)-r.More] {
-		r.Differences = append(r.Differences, Difference(d.Clip(maxDifference)))
+		r.Differences = append(r.Differences, d.Clip(maxDifference))
 	}
 	return r
 }
@@ -181,7 +172,7 @@ func (d *storeOperations) maskReplay(r Replay) Replay {
 	for n := range r.Edits {
 		all := slices.Clone(r.Edits[n].Differences)
 		for i := range all {
-			all[i] = Difference(edit.Difference(all[i]).Masked(d.mask))
+			all[i] = all[i].Masked(d.mask)
 		}
 		r.Edits[n].Differences = all
 	}

@@ -199,11 +199,7 @@ func (s *targetSearch) count(read, ahead int64) {
 }
 
 func payloadBytes(rec *delay.Record) int64 {
-	size := len(rec.Key) + len(rec.Value)
-	for _, h := range rec.Headers {
-		size += len(h.Key) + len(h.Value)
-	}
-	return int64(size)
+	return int64(len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers))
 }
 
 func (t *targetLog) examine(rec *delay.Record) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"delay-scheduler/delay"
+	"delay-scheduler/internal/base/clone"
 )
 
 const (
@@ -26,7 +27,7 @@ func (p *Partition) load(ctx context.Context, log Log, entries []entry) (records
 	size := 0
 	err = p.fetch(ctx, log, slices.Sorted(slices.Values(offsetsOf(entries))), func(rec *delay.Record) bool {
 		if index[rec.Offset] < n {
-			records[rec.Offset] = clone(rec)
+			records[rec.Offset] = new(clone.Record(rec))
 			size += memoryOf(rec)
 		}
 		for size > loadBytes && n > 1 {
@@ -42,9 +43,6 @@ func (p *Partition) load(ctx context.Context, log Log, entries []entry) (records
 }
 
 func memoryOf(rec *delay.Record) int {
-	size := recordOverhead + len(rec.Key) + len(rec.Value)
-	for _, h := range rec.Headers {
-		size += headerOverhead + len(h.Key) + len(h.Value)
-	}
-	return size
+	overhead := recordOverhead + headerOverhead*len(rec.Headers)
+	return overhead + len(rec.Key) + len(rec.Value) + delay.HeaderBytes(rec.Headers)
 }

@@ -67,14 +67,3 @@ func (p *Partition) drain(ctx context.Context, stream kafkaio.Stream, next, end 
 	}
 	return end, nil
 }
-
-func clone(rec *delay.Record) *delay.Record {
-	c := *rec
-	c.Key = slices.Clone(rec.Key)
-	c.Value = slices.Clone(rec.Value)
-	c.Headers = slices.Clone(rec.Headers)
-	for i, h := range c.Headers {
-		c.Headers[i] = delay.Header{Key: slices.Clone(h.Key), Value: slices.Clone(h.Value)}
-	}
-	return &c
-}

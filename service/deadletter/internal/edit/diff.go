@@ -19,10 +19,10 @@ const (
 
 // Difference is one field, line or header that an edit changes. Sensitive values in Before and After are masked.
 type Difference struct {
-	Field  string // what changed, such as "value.items[0].sku", "value line 3" or "header type"
-	Change string
-	Before string
-	After  string
+	Field  string `json:"field"`  // such as value.items[0].sku, value line 3 or header type
+	Change string `json:"change"` // added, removed or changed
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
 }
 
 const (
