@@ -92,6 +92,14 @@ func TestEditOfDeadLetterSurvivesBack(t *testing.T) {
 	b.back()
 	require.Equal(t, "second", b.valueOf("value"))
 
+	// The login ends while the form is open.
+	b.errors.expect(`status of 403 .*/dead-letters-edit`)
+	value[bool](b, `(r => (r.open("POST", "logout", false), r.send(new URLSearchParams(new FormData(document.querySelector("[action=logout]")))), true))(new XMLHttpRequest())`)
+	b.follow(button("^Show the difference$"))
+	b.fill(field("^Token$"), token)
+	b.follow(button("^Log in$"))
+	require.Equal(t, "second", b.valueOf("value"))
+
 	b.follow(button("^Show the difference$"))
 	b.follow(button("^Replay the edited record$"))
 	sent := testkafka.ReadAll(t, w.broker, w.orders, 1, timeout, kgo.FetchIsolationLevel(kgo.ReadCommitted()))[0]
