@@ -59,6 +59,8 @@ type listener struct {
 	local      net.Listener // may be nil
 	advertised atomic.Pointer[string]
 
+	appendTimes appendTimes
+
 	accepted  chan net.Conn
 	closed    chan struct{}
 	closeOnce sync.Once
@@ -98,7 +100,7 @@ func (l *listener) accept(from net.Listener) {
 			return
 		}
 		select {
-		case l.accepted <- newConn(conn, from == l.local):
+		case l.accepted <- l.newConn(conn, from == l.local):
 		case <-l.closed:
 			_ = conn.Close() // Nothing was written.
 			return
@@ -113,7 +115,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		return newConn(conn, false), nil
+		return l.newConn(conn, false), nil
 	}
 	select {
 	case conn := <-l.accepted:

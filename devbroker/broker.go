@@ -1,8 +1,7 @@
 // Package devbroker is the embedded Kafka broker of `scheduler dev`, the demos and tests. It runs inside this
 // process, in memory or on a data directory that survives restarts and kill -9.
 //
-// It is no replacement for a real broker. Records keep the producer's timestamp (CreateTime), whatever the
-// topic's configuration says, unless Options.Clock is set. There is one replica, and there are no limits on commit metadata or on a client's
+// It is no replacement for a real broker. There is one replica, and there are no limits on commit metadata or on a client's
 // rate.
 //
 // A Broker is safe for concurrent use. Close ends its goroutines.
@@ -27,9 +26,6 @@ import (
 	"delay-scheduler/internal/fakebroker/fakecluster"
 )
 
-// Notice is the warning that commands show to users of the embedded broker.
-const Notice = "the embedded broker stamps records with the producer's time (CreateTime), never with its own (LogAppendTime)"
-
 const (
 	// minSessionTimeout is short, so that a crashed group member is detected quickly. With Kafka's default of 6 s,
 	// every demo of a crash would have to wait.
@@ -51,7 +47,7 @@ type Options struct {
 	Listen string
 	// Advertise is the address that clients of Listen are told to use, as host:port. Default: that of Listen.
 	Advertise string
-	// Clock prepares the broker for a test clock. It may be nil.
+	// Clock prepares the broker for a test clock, which decides the timestamps instead of message.timestamp.type. It may be nil.
 	Clock *Clock
 	// DataDir is the directory for all data, which is synced to disk before a write is acknowledged. Records in it are
 	// deleted only if their topic sets a retention. If DataDir is empty, all data is in memory.
@@ -124,6 +120,9 @@ func Start(o Options) (*Broker, error) {
 		if err := b.keepRecords(); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
+	}
+	if o.Clock == nil {
+		b.honourAppendTime()
 	}
 	if o.AutoCreate || o.AutoCreateAlways {
 		b.createOnFirstUse(o.AutoCreateAlways)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 )
@@ -49,29 +50,27 @@ func (b *Broker) restamp(clock *Clock) error {
 	}
 	b.cluster.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		for _, topic := range req.(*kmsg.ProduceRequest).Topics {
-			b.restampTopic(topic)
+			if info := b.infoOf(topic); info != nil && b.stamper.selects(info.Topic) {
+				b.restampTopic(topic, info.Topic, clock.Now().UnixMilli(), 0)
+			}
 		}
 		return nil, nil, false
 	})
 	return nil
 }
 
-func (b *Broker) restampTopic(topic kmsg.ProduceRequestTopic) {
-	name := topic.Topic
-	if name == "" {
-		info := b.cluster.TopicIDInfo(topic.TopicID)
-		if info == nil {
-			return
-		}
-		name = info.Topic
+// infoOf returns nil if the topic does not exist.
+func (b *Broker) infoOf(topic kmsg.ProduceRequestTopic) *kfake.TopicInfo {
+	if topic.Topic == "" {
+		return b.cluster.TopicIDInfo(topic.TopicID)
 	}
-	if !b.stamper.selects(name) {
-		return
-	}
-	now := b.stamper.Now().UnixMilli()
+	return b.cluster.TopicInfo(topic.Topic)
+}
+
+func (b *Broker) restampTopic(topic kmsg.ProduceRequestTopic, name string, now int64, attributes int16) {
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]
-		stamped, err := restampBatch(p.Records, now)
+		stamped, err := restampBatch(p.Records, now, attributes)
 		if err != nil {
 			b.log.Warn("a batch is refused as corrupt", zap.String("topic", name), zap.Error(err))
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"sync"
 
@@ -24,6 +25,8 @@ type conn struct {
 	// local makes responses give the connection's own address as the broker's. kfake has one address for all clients.
 	local bool
 
+	appendTimes *appendTimes
+
 	in     *bufio.Reader
 	unread int // bytes left of the current request
 
@@ -31,8 +34,8 @@ type conn struct {
 	expected map[uint32]kmsg.Response // by correlation id, the responses to correct
 }
 
-func newConn(c net.Conn, local bool) net.Conn {
-	return &conn{Conn: c, local: local, in: bufio.NewReader(c), expected: map[uint32]kmsg.Response{}}
+func (l *listener) newConn(c net.Conn, local bool) net.Conn {
+	return &conn{Conn: c, local: local, appendTimes: &l.appendTimes, in: bufio.NewReader(c), expected: map[uint32]kmsg.Response{}}
 }
 
 // Read passes requests on unchanged, and notes those whose responses need a correction.
@@ -64,7 +67,7 @@ func (c *conn) expect(header []byte) {
 
 func (c *conn) corrects(key kmsg.Key) bool {
 	switch key {
-	case kmsg.CreateTopics, kmsg.DescribeTopicPartitions:
+	case kmsg.CreateTopics, kmsg.DescribeTopicPartitions, kmsg.Produce, kmsg.Fetch:
 		return true
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster:
 		return c.local
@@ -78,7 +81,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	id := binary.BigEndian.Uint32(p[sizeBytes:])
 	c.mu.Lock()
 	response := c.expected[id]
-	delete(c.expected, id)
+	// Responses come in order, so any earlier request gets none: it is a Produce with acks=0.
+	maps.DeleteFunc(c.expected, func(other uint32, _ kmsg.Response) bool { return int32(other-id) <= 0 })
 	c.mu.Unlock()
 	if response == nil {
 		return c.Conn.Write(p)
@@ -92,12 +96,26 @@ func (c *conn) Write(p []byte) (int, error) {
 	}
 	setAddress(response, c.LocalAddr().(*net.TCPAddr))
 	fillForJava(response)
+	c.addAppendTimes(response)
 	out := response.AppendTo(p[:body:body])
 	binary.BigEndian.PutUint32(out, uint32(len(out)-sizeBytes))
 	if _, err := c.Conn.Write(out); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+func (c *conn) addAppendTimes(response kmsg.Response) {
+	switch r := response.(type) {
+	case *kmsg.ProduceResponse:
+		c.appendTimes.report(r)
+	case *kmsg.FetchResponse:
+		for _, topic := range r.Topics {
+			for i := range topic.Partitions {
+				showAppendTime(topic.Partitions[i].RecordBatches)
+			}
+		}
+	}
 }
 
 func setAddress(response kmsg.Response, to *net.TCPAddr) {

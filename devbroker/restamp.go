@@ -31,9 +31,9 @@ var (
 	errRecord = errors.New("a record is cut short")
 )
 
-// restampBatch returns a record batch in which every record has the timestamp now. The batch says CreateTime, because kfake gives
-// a batch that says LogAppendTime the machine's time.
-func restampBatch(raw []byte, now int64) ([]byte, error) {
+// restampBatch returns a record batch in which every record has the timestamp now, with further attributes. The batch says
+// CreateTime: see stampedBit.
+func restampBatch(raw []byte, now int64, attributes int16) ([]byte, error) {
 	var b kmsg.RecordBatch
 	if err := b.ReadFrom(raw); err != nil {
 		return nil, fmt.Errorf("read the batch: %w", err)
@@ -49,7 +49,7 @@ func restampBatch(raw []byte, now int64) ([]byte, error) {
 	}
 	b.FirstTimestamp = now
 	b.MaxTimestamp = now
-	b.Attributes &^= appendTimeBit
+	b.Attributes = b.Attributes&^appendTimeBit | attributes
 	out := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(out[lengthAt:], uint32(len(out)-lengthFrom))
 	binary.BigEndian.PutUint32(out[crcAt:], crc32.Checksum(out[crcFrom:], castagnoli))

@@ -70,11 +70,11 @@ var oneRecord = (&kmsg.Record{Length: 8, TimestampDelta64: 1000, Value: []byte("
 
 func TestRestampingDoesNotRepairACorruptBatch(t *testing.T) {
 	raw := batchOf(oneRecord)
-	_, err := restampBatch(raw, 1)
+	_, err := restampBatch(raw, 1, 0)
 	require.NoError(t, err)
 
 	raw[len(raw)-2] ^= 1
-	_, err = restampBatch(raw, 1)
+	_, err = restampBatch(raw, 1, 0)
 	require.ErrorContains(t, err, "CRC")
 }
 
@@ -82,11 +82,11 @@ func FuzzRestampBatch(f *testing.F) {
 	f.Add(oneRecord)
 	f.Add(oneRecord[:4])
 	f.Fuzz(func(t *testing.T, records []byte) {
-		once, err := restampBatch(batchOf(records), 1)
+		once, err := restampBatch(batchOf(records), 1, 0)
 		if err != nil {
 			return
 		}
-		twice, err := restampBatch(once, 1)
+		twice, err := restampBatch(once, 1, 0)
 		require.NoError(t, err)
 		require.Equal(t, once, twice)
 	})

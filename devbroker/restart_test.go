@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -95,5 +96,32 @@ func startChild(t *testing.T, dir string) (addr string, kill func()) {
 	return strings.TrimSpace(addr), func() {
 		require.NoError(t, child.Process.Kill())
 		require.ErrorContains(t, child.Wait(), "signal: killed")
+	}
+}
+
+func TestLogAppendTimeIsHonouredAndSurvivesRestart(t *testing.T) {
+	o := devbroker.Options{
+		DataDir: t.TempDir(), Topics: []devbroker.Topic{{Name: "stamped", Partitions: 1}, {Name: "other", Partitions: 1}},
+		TopicConfigs: map[string]map[string]string{"stamped": {"message.timestamp.type": "LogAppendTime"}},
+	}
+	first := start(t, o)
+	began := time.Now().Truncate(time.Millisecond)
+	old := began.Add(-time.Hour)
+	producer := connect(t, first.Addr())
+	for _, topic := range []string{"stamped", "stamped", "other"} {
+		require.NoError(t, producer.ProduceSync(inTime(t), &kgo.Record{Topic: topic, Timestamp: old}).FirstErr())
+	}
+	require.NoError(t, first.Close())
+
+	consumer := connect(t, start(t, o).Addr(), kgo.ConsumeTopics("stamped", "other"))
+	for left := 3; left > 0; {
+		fetches := consumer.PollFetches(inTime(t))
+		require.NoError(t, fetches.Err())
+		for _, r := range fetches.Records() {
+			left--
+			stamped := r.Topic == "stamped"
+			require.Equal(t, stamped, r.Attrs.TimestampType() == 1, r.Topic)
+			require.Equal(t, stamped, !r.Timestamp.Before(began), r.Topic)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options 
 		if c.IsScheduleTopic(topic) {
 			return spec.TopicSettings()
 		}
-		return nil
+		return o.withAppendTime(c, topic, nil)
 	}
 	// Create the status topic with a short retention and small segments. An auto-created topic would keep reports for a week, and
 	// retention frees only whole segments.
@@ -47,6 +48,16 @@ func (o DevOptions) broker(c *config.Config, log *zap.Logger) devbroker.Options 
 	return b
 }
 
+// withAppendTime adds LogAppendTime to a source's settings, as "topics create" does. The test clock stamps sources itself.
+func (o DevOptions) withAppendTime(c *config.Config, topic string, settings map[string]string) map[string]string {
+	if _, isSource := c.SourceFor(topic); !isSource || o.TestClock {
+		return settings
+	}
+	all := map[string]string{"message.timestamp.type": "LogAppendTime"}
+	maps.Copy(all, settings)
+	return all
+}
+
 func (o DevOptions) addExampleTopics(b *devbroker.Options, c *config.Config) {
 	b.DefaultPartitions = func(topic string) int {
 		if c.IsScheduleTopic(topic) {
@@ -57,7 +68,7 @@ func (o DevOptions) addExampleTopics(b *devbroker.Options, c *config.Config) {
 	if o.Sample {
 		for _, t := range sample.Topics(c) {
 			b.Topics = append(b.Topics, devbroker.Topic{Name: t.Name, Partitions: t.Partitions})
-			b.TopicConfigs[t.Name] = t.Configs
+			b.TopicConfigs[t.Name] = o.withAppendTime(c, t.Name, t.Configs)
 		}
 	}
 	b.Topics = append(b.Topics, []devbroker.Topic{{Name: DevDelayTopic}, {Name: DevRetryTopic}, {Name: DevDeadLetters, Partitions: 1}, {Name: DevTarget}}...)

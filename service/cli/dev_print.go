@@ -14,7 +14,6 @@ import (
 
 	"delay-scheduler/config"
 	"delay-scheduler/delay"
-	"delay-scheduler/devbroker"
 	"delay-scheduler/internal/base/notation"
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/service/app"
@@ -73,8 +72,6 @@ func printDev(out io.Writer, d *app.Dev, o app.DevOptions, cfg *config.Config) {
 	field("topics", strings.Join(topics, ", ")+"; others are created on first use")
 	if o.TestClock {
 		field("clock", wall.Now().UTC().Format(time.RFC3339)+"; delay, retry and schedule topics stamp records with it")
-	} else {
-		field("note", devbroker.Notice)
 	}
 
 	// Use the invoked path, so that the examples work if the binary is not in PATH.

@@ -90,6 +90,17 @@ func TestDevDeliversDelayedRecord(t *testing.T) {
 	require.NoError(t, json.NewDecoder(resp.Body).Decode(&app.Status{}))
 }
 
+// The due time is within clock.max_skew, so only the broker's timestamp can prove the cancel.
+func TestDevProvesCancelByItsTimestamp(t *testing.T) {
+	t.Parallel()
+	_, brokers, _ := dev(t, t.TempDir())
+	send := []string{"send", "--brokers", brokers, "--topic", "orders-delay", "--key", "order-1"}
+	testcli.RequireOK(t, scheduler(t, append(send, "--target", "orders", "--delay", "59s", "--name", "close", "unpaid")...))
+	testcli.RequireOK(t, scheduler(t, append(send, "--cancel", "close")...))
+
+	require.Regexp(t, `^order-1: cancelled[;\n]`, testcli.RequireOK(t, scheduler(t, "history", "--brokers", brokers, "order-1")).Stdout)
+}
+
 func TestDevKeepsPendingAcrossRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: run make test-integration")
