@@ -88,3 +88,16 @@ func FuzzReadControl(f *testing.F) {
 		require.Less(t, slices.Max(c.Offsets), rec.Offset)
 	})
 }
+
+func TestConfirmationIsOnlyAVerdictRequestToAScheduler(t *testing.T) {
+	const id = "q1Sh-9_ISia_zwGINzRvyQ"
+	out := (&delay.Control{Topic: "a-delay", TopicID: id, Partition: 3, Offsets: []int64{4, 9}}).Confirmation()
+	rec := record("a-delay", out.Headers)
+	rec.Key, rec.Value = out.Key, out.Value
+
+	require.True(t, delay.IsVerdictRequest(rec))
+	require.Equal(t, delay.Cancels, delay.EffectOf(rec).Kind)
+	require.Equal(t, []int64{4, 9}, delay.Confirmed(rec, id))
+	require.Nil(t, delay.Confirmed(rec, "b1Sh-9_ISia_zwGINzRvyQ"), "a mirror has other offsets")
+	require.Nil(t, delay.Confirmed(control("cancel1", string(out.Value)), id))
+}

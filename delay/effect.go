@@ -229,12 +229,36 @@ func (c *Control) Record() Outgoing {
 	return Outgoing{Topic: c.Topic, Value: value, Headers: appendText(nil, HeaderDelayControl, controlCancel)}
 }
 
+// Confirmation returns a record which says that the records at c.Offsets were cancelled before they were sent. It is a
+// VerdictRequest with a control record's value. So it cancels nothing in any release, and is no dead letter in a mirrored topic.
+func (c *Control) Confirmation() Outgoing {
+	out := VerdictRequest(c.Topic)
+	out.Value = c.Record().Value
+	return out
+}
+
+// Confirmed returns the offsets that a Confirmation lists. It returns nil for any other record, and for another topic's.
+func Confirmed(rec *Record, topicID string) []int64 {
+	if !IsVerdictRequest(rec) {
+		return nil
+	}
+	c, err := readControlValue(rec)
+	if err != nil || !c.For(topicID) {
+		return nil
+	}
+	return c.Offsets
+}
+
 // ReadControl parses and validates a control record, which cancels records by offset. It does not check the
 // topic id; call Control.For for that.
 func ReadControl(rec *Record) (*Control, error) {
 	if op := Find(rec.Headers, HeaderDelayControl); string(op) != controlCancel {
 		return nil, fmt.Errorf("the operation %s is unknown", show(op))
 	}
+	return readControlValue(rec)
+}
+
+func readControlValue(rec *Record) (*Control, error) {
 	c := &Control{Partition: -1}
 	if len(rec.Value) > maxControlBytes || json.Unmarshal(rec.Value, c) != nil {
 		return nil, errors.New("the value is not a list of positions")

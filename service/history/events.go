@@ -150,7 +150,7 @@ func (k *search) outcomes(r *keyRecord, states func() map[string]targets.Target)
 	case state == pending.StatePending:
 		return []Event{k.waiting(r, states)}
 	case r.cancelledInTime():
-		return []Event{r.cancellation()}
+		return []Event{k.provenCancellation(r)}
 	case r.cancelExplainsMiss():
 		e := r.delivery.withMiss(r.cancellation())
 		e.Detail += "; this rests on the search"
@@ -164,6 +164,20 @@ func (k *search) outcomes(r *keyRecord, states func() map[string]targets.Target)
 func (r *keyRecord) cancelledInTime() bool {
 	collides := r.Ender.OtherKey && !r.Ender.Control
 	return !r.Ender.Position.IsZero() && !r.InDoubt && !collides
+}
+
+const crashCaveat = "a scheduler that crashed after its due time may have sent it first"
+
+// provenCancellation returns the event of a record that is cancelledInTime. No commit knows of a send just before a crash, so
+// only the target can rule that out for a record that was due before its cancel took effect.
+func (k *search) provenCancellation(r *keyRecord) Event {
+	e := r.cancellation()
+	neverArrived := r.delivery.missed() && r.delivery.holdsOlder && !r.delivery.mayHaveExpired()
+	neverDue := r.NotDue || r.Ender.Timely && (r.Named || r.Confirmed)
+	if !neverDue && !neverArrived && !k.Config.ExactlyOnce() {
+		e.Detail = join("; ", e.Detail, crashCaveat)
+	}
+	return e
 }
 
 // unprovenOutcome returns the outcome of a record that does not wait, and that no other topic has.

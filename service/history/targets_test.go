@@ -291,3 +291,17 @@ func TestHistoryHidesMaskedHeaders(t *testing.T) {
 		})
 	}
 }
+
+func TestLateCancelSaysThatACrashMayHaveSentTheRecord(t *testing.T) {
+	f := newTargetFixture(t)
+	f.produce(spaced(f.timer("", 0), f.controlOf(0))...)
+	tracker := f.tracker(1)
+	tracker.AddReceipt(offset.NewReceipt(1, []offset.Outcome{offset.Cancelled}))
+	tracker.Advance(2)
+	f.commit(tracker)
+	f.fillTarget(1, time.Hour)
+	require.NotContains(t, f.expect(Query{}, "scheduled cancelled", "").Events[1].Detail, crashCaveat)
+
+	f.expireBeforeOlder()
+	require.Contains(t, f.expect(Query{}, "scheduled cancelled", "").Events[1].Detail, crashCaveat)
+}

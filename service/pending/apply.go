@@ -366,8 +366,8 @@ func (c *changer) write(ctx context.Context, records ...delay.Outgoing) []produc
 	return c.writer.write(ctx, c.p.number, records)
 }
 
-func (c *changer) controlRecord(offsets []int64) delay.Outgoing {
-	return (&delay.Control{Topic: c.p.topic, TopicID: c.p.id.String(), Partition: c.p.number, Offsets: offsets}).Record()
+func (c *changer) control(offsets []int64) *delay.Control {
+	return &delay.Control{Topic: c.p.topic, TopicID: c.p.id.String(), Partition: c.p.number, Offsets: offsets}
 }
 
 func offsetsOf(entries []entry) []int64 {

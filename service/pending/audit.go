@@ -7,6 +7,7 @@ import (
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
+	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/produce"
 )
@@ -26,6 +27,7 @@ func (c *changer) writeAudited(ctx context.Context, records ...delay.Outgoing) (
 	var run []delay.Outgoing
 	failed := false
 	for i, out := range records {
+		out.Timestamp = wall.Now().UnixMilli() // It is compared with due times.
 		if c.By != "" {
 			out = audit.Write(out, append(audit.Of(out.Headers), own)...)
 		}

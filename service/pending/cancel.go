@@ -92,6 +92,8 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 		a.set = c.awaitReceipt(ctx, a.offset, batch)
 	}
 	a.at = wall.Now()
+	var results []Result
+	var unsent []int64
 	for _, e := range batch {
 		if c.missed(&a, e) {
 			missed = append(missed, e)
@@ -100,9 +102,32 @@ func (c *changer) cancelOnce(ctx context.Context, batch, missed []entry) ([]entr
 		outcome, detail := c.outcome(&a, e)
 		r := c.result(e, outcome, cmp.Or(detail, written.omitted))
 		r.Written = c.p.position(a.offset)
+		results = append(results, r)
+		mayHaveBeenSent := e.is(held) && !c.notDue(e, a.acked)
+		if outcome == Cancelled && !mayHaveBeenSent {
+			unsent = append(unsent, c.w.candidates(e)...)
+		}
+	}
+	err = c.writeConfirmation(ctx, unsent)
+	for _, r := range results {
+		if err != nil && r.Outcome == Cancelled {
+			r.Detail = "after its due time, scheduler history may not prove that, because the confirmation was not written: " + err.Error()
+		}
 		c.record(r, true)
 	}
 	return missed, a.unread
+}
+
+// writeConfirmation notes in the log that records were cancelled before they were sent. Nothing else lasts: a commit has only the
+// latest receipts, and does not tell a cancelled record from a sent one.
+func (c *changer) writeConfirmation(ctx context.Context, offsets []int64) error {
+	slices.Sort(offsets)
+	for some := range slices.Chunk(slices.Compact(offsets), delay.MaxControlOffsets) {
+		if err := c.writeAudited(ctx, c.control(some).Confirmation())[0].Err; err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // missed reports whether a record's cancel must be repeated, because the scheduler may have copied the record to a new
@@ -121,7 +146,7 @@ func (c *changer) missed(a *cancelResult, e entry) bool {
 // If the caller selected only by name and the record is not due soon, it builds a record with a delay-cancel
 // header instead. Such a cancel needs no confirmation from a scheduler, and also works in a mirrored topic.
 func (c *changer) cancelRecord(ctx context.Context, batch []entry, listed []int64) (out delay.Outgoing, byName bool, err error) {
-	out = c.controlRecord(listed)
+	out = c.control(listed).Record()
 	if c.Filter.Name == nil || c.Filter.describesRecord() || !c.notDue(batch[0], wall.Now().Add(writeAllowance)) {
 		return out, false, nil
 	}

@@ -228,11 +228,8 @@ func (s *finder) selects(ctx context.Context, rec *delay.Record) bool {
 
 // isFinal reports whether reading can stop at the offset next, because no record from there on can change the matches.
 func (s *finder) isFinal(w *matchSet, next int64) bool {
-	if s.intercept != nil {
+	if s.offsets != nil { // Even a cancelled record's confirmation may follow.
 		return false
-	}
-	if s.offsets != nil {
-		return w.live == 0 && len(w.trail.deleted) == 0 && (len(s.offsets) == 0 || next > s.offsets[len(s.offsets)-1])
 	}
 	return s.surveyed && next > w.upTo && (w.live == 0 || next > s.lastByOffset && (w.names.Len() == 0 || next > s.lastByName))
 }

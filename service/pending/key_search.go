@@ -197,13 +197,14 @@ type KeyRecord struct {
 	Detail   string // explains the state
 	Ender    Ender
 
-	InDoubt  bool // it was cancelled or replaced, but may have been sent or still be sent
-	Complete bool // the commit has it as sent, dead-lettered or cancelled
-	Unsent   bool // it is complete, and was certainly not sent
-	NotDue   bool // no scheduler can have sent it yet
-	Dropped  bool // from a hold
-	Invalid  bool // it goes to the DLQ at once
-	Named    bool
+	InDoubt   bool // it was cancelled or replaced, but may have been sent or still be sent
+	Complete  bool // the commit has it as sent, dead-lettered or cancelled
+	Confirmed bool // a confirmation says that it was cancelled before it was sent
+	Unsent    bool // it is complete, and was certainly not sent
+	NotDue    bool // no scheduler can have sent it yet
+	Dropped   bool // from a hold
+	Invalid   bool // it goes to the DLQ at once
+	Named     bool
 }
 
 // Ender describes the record that cancelled or replaced another. Position is zero if there is none.
@@ -302,7 +303,8 @@ func (r *keyReader) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 		r.count(rec.Offset)
 		r.in.fd.offsets = []int64{rec.Offset}
 	}
-	matters := matches || w.live > 0
+	mayConfirm := delay.IsVerdictRequest(rec)
+	matters := matches || w.live > 0 || mayConfirm
 	if !matters || r.overflow {
 		return
 	}
@@ -312,7 +314,7 @@ func (r *keyReader) take(ctx context.Context, w *matchSet, rec *delay.Record) {
 		eff := w.p.effectOf(rec)
 		r.enders[rec.Offset] = Ender{
 			Position: r.in.Position(rec.Offset), Written: rec.Timestamp, Change: r.lastChange(rec), OtherKey: !matches,
-			Control: eff.Kind == delay.Controls, Replaces: eff.Kind == delay.Replaces || eff.Copy,
+			Control: eff.Kind == delay.Controls || mayConfirm, Replaces: eff.Kind == delay.Replaces || eff.Copy,
 		}
 	}
 	if matches {
@@ -400,7 +402,7 @@ func (r *keyReader) record(first Version, last entry) KeyRecord {
 	st := s.statusOf(r.w, last.offset, now)
 	rec := KeyRecord{
 		Versions: []Version{first}, State: st.state, Detail: st.detail, InDoubt: st.inDoubt || st.heldBefore, NotDue: s.notDue(last, now),
-		Complete: last.is(done), Unsent: last.is(unsent), Dropped: last.is(dropped), Invalid: last.is(refused), Named: last.is(named),
+		Complete: last.is(done), Confirmed: last.is(confirmed), Unsent: last.is(unsent), Dropped: last.is(dropped), Invalid: last.is(refused), Named: last.is(named),
 	}
 	if !st.endedBy.IsZero() {
 		rec.Ender = r.enders[st.endedBy.Offset]

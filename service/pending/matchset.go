@@ -21,6 +21,7 @@ const (
 	held
 	done
 	unsent       // completed by a cancel or replacement, and certainly not sent
+	confirmed    // a confirmation in the log says that it was cancelled before it was sent
 	unknown      // may be completed: the commit's progress records cannot be read
 	dropped      // dropped by "scheduler offsets accept"
 	ended        // cancelled, replaced or copied by a later record
@@ -152,6 +153,8 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 		w.endName(effect.Origin.Name(), ending{offset: rec.Offset, timestamp: rec.Timestamp, kind: delay.Replaces})
 	}
 	switch {
+	case w.endings != nil && delay.IsVerdictRequest(rec):
+		w.confirm(delay.Confirmed(rec, w.p.id.String()), by)
 	case w.live == 0, effect.fate == rejected:
 	case effect.fate == undecided:
 		w.noteCopy(rec.Offset, effect)
@@ -170,6 +173,17 @@ func (w *matchSet) apply(rec *delay.Record, effect effect) {
 		}
 	case effect.Kind != delay.NoEffect && w.names.Len() > 0:
 		w.endName(effect.Scoped, by)
+	}
+}
+
+// confirm marks the records that the confirmation by lists. It ends a complete one that no cancel names: that is a rejected copy
+// whose verdict the commit no longer has. It never ends a record that a scheduler would send.
+func (w *matchSet) confirm(offsets []int64, by ending) {
+	for _, at := range offsets {
+		if e := w.find(at); e != nil && e.is(done|ended) {
+			e.flags |= confirmed
+			w.end(at, by)
+		}
 	}
 }
 

@@ -111,6 +111,9 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 		if delay.IsVerdictRequest(rec) {
 			d.Detail = "carry, a reschedule or a release wrote it to ask the scheduler for a commit; it is never forwarded"
 		}
+		if delay.Confirmed(rec, p.id.String()) != nil {
+			d.Detail = "it says that the offsets in its value were cancelled in time, and is never forwarded"
+		}
 		d.Content.Key, d.Content.Value, d.Content.Headers = s.viewer().Show(ctx, rec)
 		d.Changes = audit.Of(rec.Headers)
 		return false
@@ -212,7 +215,7 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 	case unread && !e.is(done) && (!e.is(unknown) || s.notDue(e, now)):
 		st.inDoubt = true
 		st.detail += ", which no commit confirms yet: it is still sent if it is due before a scheduler reads that record"
-	case s.notDue(e, now), e.is(named) && by.appendTime && !e.is(mayEndEarly) && by.timestamp < e.due-appendMargin.Milliseconds():
+	case s.notDue(e, now), e.is(confirmed), by.provesItself(e):
 	case e.is(held):
 		st.heldBefore = true
 		st.detail += ", but it was held, so it may have been delivered before"
@@ -236,6 +239,13 @@ func (s *Service) statusOfEnded(p *Partition, e entry, by ending, now time.Time)
 		st.inDoubt = true
 	}
 	return st
+}
+
+// provesItself reports whether the timestamp of a cancel or replacement proves that e was never sent. That needs a name: after an
+// outage, a scheduler may send an unnamed record before it reads the cancel.
+func (by ending) provesItself(e entry) bool {
+	byBroker := by.appendTime || wall.Offset() > 0 // The test clock's broker stamps all sources, and calls that CreateTime.
+	return byBroker && e.is(named) && !e.is(mayEndEarly) && by.timestamp < e.due-appendMargin.Milliseconds()
 }
 
 func (p *Partition) receiptSaysCancelled(by ending) bool {

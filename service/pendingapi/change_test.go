@@ -91,7 +91,7 @@ func TestCancelAndRescheduleReturnOutcomesAndAreLogged(t *testing.T) {
 	refused := ok[changeReport](f, `POST /pending/release {"by": "anna", "all": true, "timeout": "1s"}`)
 	require.Equal(t, map[pending.Outcome]int64{pending.Refused: 2}, refused.Outcomes)
 	require.Contains(t, refused.Results[0].Detail, "start one")
-	require.Equal(t, 4, f.written())
+	require.Equal(t, 5, f.written(), "only the cancel and its confirmation")
 
 	pendingtest.Own(t, f.broker, config.Default(), "orders-delay")
 	due := time.Now().Add(2 * time.Hour).Truncate(time.Second).UTC()

@@ -107,6 +107,29 @@ func TestHistoryOfSentRecordThatItsTargetNoLongerHas(t *testing.T) {
 	}
 }
 
+func TestHistoryKeepsConfirmedCancel(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.create("delay", "dlq")
+	w.createWith("a", 1, map[string]string{"message.timestamp.type": "CreateTime"})
+	p := w.start(w.ownDeadLetters())
+	const dueIn = 20_000 // The cancel must come earlier, also on a loaded machine.
+	w.produce(w.order("payment", dueIn), w.later("a", dueIn))
+	w.cli("pending", "cancel", "--key", "order", "--by", "ann", "--reason", "OPS-1204", "--yes")
+	for range 8 { // A commit has no more receipts.
+		w.cli("pending", "cancel", placeOf(w.produce(w.later("a", time.Hour.Milliseconds()))[0]), "--yes")
+	}
+	w.arrived("a", 1, waitTimeout)
+	w.awaitCommit(0, w.ends("delay")[0])
+	testkafka.DeleteRecords(t, w.broker, w.topic("a"), 1)
+
+	for _, answer := range w.requireHistory(p, "cancelled") {
+		require.Regexp(t, `by\s+ann,\s+OPS-1204`, answer)
+		require.NotContains(t, answer, "crashed")
+	}
+	require.Contains(t, w.cli("pending", "show", w.topic("delay")+"/0/0", "-o", "json"), `"state": "cancelled"`)
+}
+
 func TestHistoryOfSourceThatDoesNotAnswerIsUnknown(t *testing.T) {
 	t.Parallel()
 	c := testkafka.Start(t, testkafka.WithProxy())

@@ -3,7 +3,9 @@
 package compat
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +49,10 @@ func moveCancels(t *testing.T, from, to version) {
 		s.stop()
 	}, &want, &cancelled)
 
+	confirmations := 0
+	if from == current {
+		confirmations = 1
+	}
 	format := "ds2"
 	if from.keepsExactProgress() { // The commit has the verdict on the rescheduled copy.
 		format = "ds3"
@@ -54,7 +60,7 @@ func moveCancels(t *testing.T, from, to version) {
 	require.Equal(t, map[string]int{format: 1}, d.formats())
 	info, err := offset.Inspect(testkafka.Committed(t, d.broker, d.name, source)[0].Metadata)
 	require.NoError(t, err)
-	require.EqualValues(t, d.written(), info.Floor, "the control record is the last")
+	require.EqualValues(t, d.written()-confirmations, info.Floor, "the control record is the last, except for its confirmation")
 	d.requireHeaderWritten("delay-control")
 	release := older(from, to)
 	require.Contains(t, d.requireSameCommit(release), "[0].counted.pending = 2")
@@ -72,6 +78,41 @@ func moveCancels(t *testing.T, from, to version) {
 	s.requireMetadataAccepted()
 	s.stop()
 	d.requireDelivered(d.name+"-dlq", nil)
+}
+
+// A confirmation of a cancel must be nothing to the last release, also where it arrives by mirroring.
+func TestLastReleaseIgnoresConfirmationOfCancel(t *testing.T) {
+	eachRelease(t, lastRelease, func(t *testing.T, release version) {
+		d := deploy(t, 1, "")
+		records := testkafka.ProduceTo(t, d.broker,
+			d.delayed(0, "cancelled", time.Hour), d.delayed(0, "kept", time.Hour), named(d.delayed(0, "named", time.Hour), "close"))
+		s := d.start(release, "run")
+		await(t, "pending records", 3, s.pending)
+
+		d.cli(current, "pending", "cancel", position(records[0]), "--yes")
+
+		confirmation := d.committedRecords(d.name + "-delay")[4]
+		require.Contains(t, d.cli(current, "pending", "show", position(confirmation)), "cancelled in time")
+		// Even one that lists pending records cancels none of them.
+		wrong := bytes.Replace(confirmation.Value, []byte("[0]"), []byte("[1,2]"), 1)
+		require.NotEqual(t, confirmation.Value, wrong)
+		testkafka.ProduceTo(t, d.broker,
+			&kgo.Record{Topic: d.name + "-delay", Key: confirmation.Key, Value: wrong, Headers: confirmation.Headers},
+			&kgo.Record{Topic: d.name + "-retry", Key: confirmation.Key, Value: confirmation.Value, Headers: confirmation.Headers})
+		want := d.wave("before", 1)
+		d.requireDelivered(d.name, want)
+		await(t, "pending records", 2, s.pending)
+		require.Empty(t, s.degraded())
+		s.stop()
+
+		s = d.start(release, "run")
+		d.cli(release, "pending", "release", "--all", "--yes")
+		d.requireDelivered(d.name, slices.Concat(want, []string{"kept", "named"}, d.wave("after", 1)))
+		await(t, "the commit", d.endOf(d.name+"-delay"), func() int64 { return testkafka.Committed(t, d.broker, d.name, d.name+"-delay")[0].Offset })
+		require.Empty(t, s.degraded())
+		s.stop()
+		d.requireDelivered(d.name+"-dlq", nil)
+	})
 }
 
 // The test uses 20 lanes, because the commit format ds1 can store horizons for only 15.
