@@ -23,12 +23,12 @@ func (k *search) events(ctx context.Context) []Event {
 	for _, r := range k.records {
 		own := inSequence(append(k.writes(r), k.outcomes(r, states)...))
 		lastOrder[r] = own[len(r.Versions)-1].order
-		events = append(events, own...)
+		events = append(events, r.naming(own)...)
 	}
 	for _, l := range k.letters {
 		own := k.letterEvents(l)
 		own[0].order = lastOrder[l.of]
-		events = append(events, inSequence(own)...)
+		events = append(events, l.of.naming(inSequence(own))...)
 	}
 	// A cancel that worked is shown once, as the outcome of its record.
 	worked := map[delay.Position]bool{}
@@ -39,6 +39,14 @@ func (k *search) events(ctx context.Context) []Event {
 	slices.SortStableFunc(events, func(a, b Event) int {
 		return cmp.Or(cmp.Compare(a.part(), b.part()), cmp.Compare(a.order, b.order))
 	})
+	return events
+}
+
+// naming gives events the record's name. r may be nil.
+func (r *keyRecord) naming(events []Event) []Event {
+	for i := 0; r != nil && i < len(events); i++ {
+		events[i].name = r.last().PrintedName()
+	}
 	return events
 }
 

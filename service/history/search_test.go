@@ -336,6 +336,23 @@ func TestSummaryNamesSendAndLaterCancel(t *testing.T) {
 	require.Equal(t, []string{"sent; 1 later cancel", "cancelled; 1 sent earlier"}, []string{late, timely})
 }
 
+func TestSummaryNamesEachTimer(t *testing.T) {
+	event := func(name string, kind EventKind) Event { return Event{Kind: kind, name: name} }
+	cancelled, sent := event("close", EventCancelled), event("remind", EventSent)
+	for want, events := range map[string][]Event{
+		"close cancelled; remind sent":                 {cancelled, sent},
+		"remind sent; close cancelled":                 {sent, cancelled},
+		"close cancelled; remind sent; 1 sent earlier": {sent, cancelled, sent},
+		"sent; 1 cancelled earlier":                    {cancelled, event("", EventSent)},
+		"dead-lettered":                                {sent, event("", EventDeadLettered)},
+		"a sent; b sent; c sent; remind sent; 1 cancelled earlier": {
+			cancelled, event("a", EventSent), event("b", EventSent), event("c", EventSent), sent,
+		},
+	} {
+		require.Equal(t, want, summarize(events))
+	}
+}
+
 func TestSnoozeIsNoFailureInHistory(t *testing.T) {
 	f := newRetryFixture(t)
 	f.produce(spaced(

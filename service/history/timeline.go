@@ -3,6 +3,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,6 +100,7 @@ type Event struct {
 
 	order      int64  // the sort key, in epoch ms; it never falls among the events of one record
 	unverified string // the reason for NotVerified
+	name       string // the printed delay-name of the record that an outcome is about
 	open       bool
 	sentence   string
 
@@ -201,13 +203,15 @@ func firstFew(all []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(all[:few], ", "), len(all)-few)
 }
 
-// summarize returns the latest outcome among sorted events, and counts the others that may need attention.
+// maxLeads is how many timers a summary names.
+const maxLeads = 4
+
+// summarize returns the latest outcomes among sorted events, and counts the others that may need attention.
 func summarize(events []Event) string {
 	if len(events) == 0 {
 		return "no record was seen"
 	}
-	var last Event
-	var unverified []Event
+	var outcomes []Event
 	cancels := 0 // those since the last record was written, and with no known effect
 	counts := map[EventKind]int{}
 	open := map[delay.Position]bool{}
@@ -228,36 +232,77 @@ func summarize(events []Event) string {
 		default:
 			continue
 		}
-		if last.isUnverified() {
-			unverified = append(unverified, last)
-		}
-		last = e
+		outcomes = append(outcomes, e)
 	}
-	counts[last.Kind]--
-	delete(open, last.Position)
-	summary := join("; ", last.outcomeText(), contrast(last.Kind, counts[EventSent], cancels),
-		counted(counts[EventWaiting], "waiting"), counted(len(open), "dead-lettered earlier"), counted(counts[EventUnknown], "earlier with an unknown outcome"))
-	if n := len(unverified); n > 0 {
-		summary += fmt.Sprintf("; %d earlier not verified", n)
-		if why := unverified[n-1].unverified; why != last.unverified {
-			summary += " (" + why + ")"
-		}
+	leads, earlier := splitLeads(outcomes)
+	for _, e := range leads {
+		counts[e.Kind]--
+		delete(open, e.Position)
 	}
-	if summary == "" {
-		return "no scheduled record was seen"
-	}
-	return summary
+	summary := join("; ", leadText(leads), contrast(leads, counts, cancels), counted(counts[EventWaiting], "waiting"),
+		counted(len(open), "dead-lettered earlier"), counted(counts[EventUnknown], "earlier with an unknown outcome"), unverifiedText(earlier, leads))
+	return cmp.Or(summary, "no scheduled record was seen")
 }
 
-// contrast names the sends behind a latest outcome that reads as "never sent", and the cancels that did not stop a send.
-func contrast(last EventKind, sent, cancels int) string {
-	switch {
-	case last == EventCancelled, last == EventReplaced, last == EventDropped:
-		return counted(sent, "sent earlier")
-	case last == EventSent && cancels > 0:
-		return human.Plural(cancels, "later cancel")
+// splitLeads returns the outcomes that a summary begins with, oldest first, and the others. It begins with the last outcome.
+// If that is a named timer's, it also has the last of each other name.
+func splitLeads(outcomes []Event) (leads, earlier []Event) {
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(outcomes) {
+		isNewName := e.name != "" && !seen[e.name]
+		seen[e.name] = true
+		if len(leads) == 0 || isNewName && leads[0].name != "" && len(leads) < maxLeads {
+			leads = append(leads, e)
+		} else {
+			earlier = append(earlier, e)
+		}
 	}
-	return ""
+	slices.Reverse(leads)
+	slices.Reverse(earlier)
+	return leads, earlier
+}
+
+func leadText(leads []Event) string {
+	if len(leads) == 1 {
+		return leads[0].outcomeText()
+	}
+	var parts []string
+	for _, e := range leads {
+		parts = append(parts, e.name+" "+e.outcomeText())
+	}
+	return join("; ", parts...)
+}
+
+// contrast counts the sends behind an outcome that reads as "never sent", and the cancels behind a send.
+func contrast(leads []Event, earlier map[EventKind]int, laterCancels int) string {
+	has := func(kinds ...EventKind) bool {
+		return slices.ContainsFunc(leads, func(e Event) bool { return slices.Contains(kinds, e.Kind) })
+	}
+	var parts []string
+	if has(EventCancelled, EventReplaced, EventDropped) {
+		parts = append(parts, counted(earlier[EventSent], "sent earlier"))
+	}
+	if has(EventSent) {
+		parts = append(parts, counted(earlier[EventCancelled], "cancelled earlier"))
+	}
+	if has(EventSent) && laterCancels > 0 {
+		parts = append(parts, human.Plural(laterCancels, "later cancel"))
+	}
+	return join("; ", parts...)
+}
+
+// unverifiedText counts the earlier outcomes that are not verified, with the last one's reason unless a lead has it.
+func unverifiedText(earlier, leads []Event) string {
+	earlier = slices.DeleteFunc(earlier, func(e Event) bool { return !e.isUnverified() })
+	if len(earlier) == 0 {
+		return ""
+	}
+	text := counted(len(earlier), "earlier not verified")
+	why := earlier[len(earlier)-1].unverified
+	if slices.ContainsFunc(leads, func(e Event) bool { return e.unverified == why }) {
+		return text
+	}
+	return text + " (" + why + ")"
 }
 
 func (e Event) outcomeText() string {

@@ -130,6 +130,18 @@ func TestHistoryKeepsConfirmedCancel(t *testing.T) {
 	require.Contains(t, w.cli("pending", "show", w.topic("delay")+"/0/0", "-o", "json"), `"state": "cancelled"`)
 }
 
+func TestHistoryNamesCancelledAndSentTimer(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.create("delay", "a", "dlq")
+	p := w.start(w.ownDeadLetters())
+	w.produce(w.order("unpaid", time.Hour.Milliseconds(), text("delay-name", "close")), w.cancelOf("close"))
+	w.produce(w.order("please pay", 100, text("delay-name", "remind")))
+	w.arrived("a", 1, waitTimeout)
+
+	w.requireHistory(p, "close cancelled; remind sent")
+}
+
 func TestHistoryOfSourceThatDoesNotAnswerIsUnknown(t *testing.T) {
 	t.Parallel()
 	c := testkafka.Start(t, testkafka.WithProxy())
