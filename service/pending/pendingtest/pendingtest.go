@@ -128,7 +128,7 @@ func Own(t *testing.T, b testkafka.Endpoint, c *config.Config, topic string) {
 func (p *Partition) answer(t *testing.T, client *kgo.Client) {
 	var topic string
 	for _, r := range client.PollFetches(t.Context()).Records() {
-		p.Read(read(r))
+		p.Read(RecordOf(r))
 		topic = r.Topic
 	}
 	if topic == "" {
@@ -143,7 +143,8 @@ func (p *Partition) answer(t *testing.T, client *kgo.Client) {
 	client.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{topic: {0: {Epoch: -1, Offset: e.Offset}}}, nil)
 }
 
-func read(r *kgo.Record) *delay.Record {
+// RecordOf converts a client's record.
+func RecordOf(r *kgo.Record) *delay.Record {
 	rec := &delay.Record{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
 		rec.Headers = append(rec.Headers, delay.Header{Key: []byte(h.Key), Value: h.Value})
@@ -154,7 +155,7 @@ func read(r *kgo.Record) *delay.Record {
 // CopyOf returns the copy that a scheduler would append a minute after a produced record.
 func CopyOf(r *kgo.Record, id offset.TopicID) *kgo.Record {
 	out := &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value, Timestamp: r.Timestamp.Add(time.Minute)}
-	for _, h := range delay.CopyOf(read(r), id).Headers {
+	for _, h := range delay.CopyOf(RecordOf(r), id).Headers {
 		out.Headers = append(out.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
 	}
 	return out
