@@ -46,6 +46,8 @@ type Result struct {
 	NewDue    time.Time      `json:"new_due,omitzero"`
 	// Written is the position of the record that was appended to make the change.
 	Written delay.Position `json:"written,omitzero"`
+	// Retries are the retries and snoozes that wait for a record that was already sent.
+	Retries []delay.Position `json:"retries,omitempty"`
 }
 
 // Summary counts the results of a change.
@@ -71,13 +73,18 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 	c := &plan.change
 	sum := Summary{Action: c.Action, DryRun: c.DryRun, Matched: plan.Matched, Outcomes: map[Outcome]int64{}, Untouched: plan.Matched, Complete: true}
 	sum.Unreadable = plan.Unreadable
-	var mu sync.Mutex // guards sum and report
+	var mu sync.Mutex // guards sum, tooLate and report
+	var tooLate []Result
 	record := func(r Result, matched bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		sum.Outcomes[r.Outcome]++
 		sum.Untouched -= one(matched)
 		sum.Complete = sum.Complete && r.Outcome.Succeeded()
+		if r.Outcome == AlreadySent && len(tooLate) < maxTooLate {
+			tooLate = append(tooLate, r)
+			return
+		}
 		report(r)
 	}
 	log := s.changeLog(c).With(zap.Int64("matched", plan.Matched))
@@ -94,6 +101,10 @@ func (s *Service) Apply(ctx context.Context, plan *Plan, report func(Result), on
 		record(Result{Outcome: NotFound, Detail: detail}, false)
 	}
 	err := s.apply(ctx, plan, record, onRead)
+	s.addRetries(ctx, plan, tooLate)
+	for i := range tooLate {
+		report(tooLate[i])
+	}
 	missedNone := sum.Untouched == 0 && (sum.Unreadable == 0 || sum.DryRun)
 	sum.Complete = sum.Complete && err == nil && missedNone
 	log.Info("changed pending records", zap.Any("outcomes", sum.Outcomes), zap.Int64("untouched", sum.Untouched), zap.Bool("complete", sum.Complete))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -101,6 +102,9 @@ type Plan struct {
 	// Rescheduled counts the records that still wait and are left out, because they got another due time after Change.Confirmed
 	// was previewed. It is set only if a filter has fewer matches than were confirmed.
 	Rescheduled int64 `json:"-"`
+	// Retries are the retries and snoozes that wait for records of Change.Positions that were sent. It is set only in a
+	// preview without a match.
+	Retries []delay.Position `json:"-"`
 	// Schedules is like Summary.Schedules, for a preview.
 	Schedules *Schedules `json:"-"`
 
@@ -111,7 +115,8 @@ type Plan struct {
 	unlisted  unlistedCheck
 	finders   []finder // lets Apply find the same records again
 
-	starting []*Partition // those whose first commit is needed, and expected from a running scheduler
+	sent     []delay.Position // the first records of Change.Positions that were sent
+	starting []*Partition     // those whose first commit is needed, and expected from a running scheduler
 }
 
 // needsScheduler reports whether the change can be made only while a scheduler runs.
@@ -207,6 +212,10 @@ func (s *Service) newPlan(ctx context.Context, c Change, onRead OnRead) (*Plan, 
 	if len(plan.finders) == 0 && c.Confirmed == nil {
 		plan.Miss = s.explainMiss(ctx, &plan.change.Filter) // Only this copy has been compiled.
 	}
+	if plan.Matched == 0 && c.Confirmed == nil {
+		retries, _ := s.retriesOf(ctx, plan.finders, plan.sent) // A preview never says that no retry waits.
+		plan.Retries = slices.Concat(slices.Collect(maps.Values(retries))...)
+	}
 	plan.Basis = snap.describe()
 	plan.Unreadable, _ = snap.unreadable()
 	plan.Basis.Notes = append(plan.Basis.Notes, plan.warnings(len(group.Members))...)
@@ -243,6 +252,8 @@ func (p *Plan) count(w *matchSet) {
 	for _, e := range w.entries {
 		if !e.is(notPending) {
 			p.add(w.p, e)
+		} else if e.flags&notPending == done && len(p.sent) < maxTooLate {
+			p.sent = append(p.sent, w.p.position(e.offset))
 		}
 	}
 }

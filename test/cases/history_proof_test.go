@@ -142,6 +142,28 @@ func TestHistoryNamesCancelledAndSentTimer(t *testing.T) {
 	w.requireHistory(p, "close cancelled; remind sent")
 }
 
+func TestCancelOfRecordThatSnoozedAgainOffersItsRetry(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.create("retry", "a", "dlq")
+	p := w.start(w.ownDeadLetters())
+	snooze := func(ms string) *kgo.Record {
+		r := w.record("retry", "", text("original-topic", w.topic("a")), text("retry-count", "0"), text("retry-snooze", "true"), text("delay-ms", ms))
+		r.Key, r.Value = []byte("order"), []byte("payment")
+		return w.produce(r)[0]
+	}
+	first := snooze("1")
+	w.arrived("a", 1, waitTimeout)
+	second := snooze("3600000")
+
+	out, err := w.scheduler("pending", "cancel", placeOf(first), "--yes").CombinedOutput()
+
+	require.Error(t, err)
+	require.Regexp(t, `A retry still waits. To cancel it, run:\n.* pending cancel .* `+placeOf(second)+`\n`, string(out))
+	w.cli("pending", "cancel", placeOf(second), "--yes")
+	w.requireHistory(p, "cancelled; 1 sent earlier")
+}
+
 func TestHistoryOfSourceThatDoesNotAnswerIsUnknown(t *testing.T) {
 	t.Parallel()
 	c := testkafka.Start(t, testkafka.WithProxy())

@@ -168,6 +168,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 	if err := results.finish(&sum, messages); err != nil {
 		return err
 	}
+	printRetries(messages, command.Line(s.c), &change, results.retries)
 	if !asks {
 		printUncancelled(messages, sum.Schedules)
 	}
@@ -178,6 +179,22 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 		return command.ErrUnsearched
 	}
 	return command.ErrReported
+}
+
+// printRetries offers the change for the retries of the records for which it came too late.
+func printRetries(w io.Writer, line pending.CommandLine, change *pending.Change, retries []string) {
+	if len(retries) == 0 {
+		return
+	}
+	args := retries
+	if change.Action == pending.Reschedule {
+		args = append(args, "--at", change.Due.Format(time.RFC3339))
+	}
+	if change.Reason != "" {
+		args = append(args, "--reason", change.Reason)
+	}
+	text := line.Command("pending", string(change.Action), args...)
+	fmt.Fprintf(w, "\nA retry still waits. To %s it, run:\n  %s\n", change.Action, terminal.EscapeN(text, len(text)))
 }
 
 func printPlan(w io.Writer, plan *pending.Plan) error {

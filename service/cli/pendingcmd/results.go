@@ -27,6 +27,8 @@ type results struct {
 	output string
 	count  atomic.Int64
 	rows   map[pending.Outcome][][]string // the buffered rows for table output
+	// retries has the positions of the first retries that wait for records that were already sent.
+	retries []string
 }
 
 func newResults(w io.Writer, output string) *results {
@@ -42,6 +44,11 @@ func newResults(w io.Writer, output string) *results {
 
 func (r *results) add(res pending.Result) {
 	first := r.count.Add(1) == 1
+	for _, at := range res.Retries {
+		if len(r.retries) < rowsPerOutcome && !slices.Contains(r.retries, at.String()) {
+			r.retries = append(r.retries, at.String())
+		}
+	}
 	switch r.output {
 	case "json":
 		if !first {

@@ -26,6 +26,8 @@ type previewView struct {
 	Plan       *pending.Plan
 	Problem    *problem
 
+	Retries *selection // the same change for the retries of records that were already sent; nil: none waits
+
 	More int64 // the number of matching records that the preview does not list
 	// Selection and Extent are hidden fields of the confirmation form: the records to change, and the offset ranges that the preview
 	// read. Selection is URL-encoded, because a browser would alter line breaks in record keys.
@@ -62,6 +64,7 @@ func (p *pages) preview(r *web.Request) (web.Response, error) {
 
 func (v *previewView) describe(plan *pending.Plan) {
 	v.Plan = plan
+	v.Retries = v.instead(plan.Retries)
 	v.More = plan.Matched - int64(len(plan.Sample))
 	confirmed := *v.selection
 	// If the preview lists every match, select the records by partition and offset, so that the result page can name any that are

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"delay-scheduler/delay"
 	"delay-scheduler/service/console/duechart"
 	"delay-scheduler/service/console/web"
 	"delay-scheduler/service/pending"
@@ -119,7 +120,7 @@ type outcome struct {
 // outcomes lists the sections of the result page in order. Those that need attention come first.
 var outcomes = []outcome{
 	{Outcome: pending.NotConfirmed, Label: "Not confirmed", Tone: "bad", Meaning: "The change may be written, but the record may have been sent or may still be sent."},
-	{Outcome: pending.AlreadySent, Label: "Too late", Tone: "bad", Meaning: "The record was delivered or dead-lettered first."},
+	{Outcome: pending.AlreadySent, Label: "Too late", Tone: "bad", Meaning: "The record was delivered or dead-lettered first. If its consumer fails or snoozes, a retry follows."},
 	{Outcome: pending.Refused, Label: "Refused", Tone: "warn", Meaning: "The record stays pending as it was."},
 	{Outcome: pending.NotFound, Label: "Not pending", Tone: "warn", Meaning: "Something else ended the record, or it does not exist."},
 	{Outcome: pending.Cancelled, Label: "Cancelled", Tone: "ok", Meaning: "The record will not be sent."},
@@ -134,8 +135,9 @@ type resultView struct {
 	Again    string   // after an operator stopped the change, the link that previews the rest of it
 	Done     string   // "cancelled", "rescheduled" or "released"
 	Changed  int64
-	Gone     int64  // records that matched in the preview but no longer do, and so have no result
-	Waiting  string // if some were rescheduled meanwhile, the link to the search without its due times
+	Gone     int64      // records that matched in the preview but no longer do, and so have no result
+	Waiting  string     // if some were rescheduled meanwhile, the link to the search without its due times
+	Retries  *selection // the same change for the retries of records that were already sent; nil: none waits
 	Outcomes []outcome
 	Complete bool
 	Doubtful bool // at least one record has the outcome pending.NotConfirmed: it may or may not have been changed
@@ -148,7 +150,7 @@ func (r *run) result() web.Page {
 		v.describe(report)
 		err = report.Err
 	}
-	again := web.LinkQuery(changeRoute, r.resolved())
+	again := r.Preview()
 	if report != nil && errors.Is(err, pendingservice.ErrInterrupted) {
 		v.Again = again
 	} else if err != nil {
@@ -169,6 +171,11 @@ func (v *resultView) describe(report *pendingservice.Report) {
 		query.Del(duechart.BeforeParameter)
 		v.Waiting = web.LinkQuery(listRoute, query)
 	}
+	var retries []delay.Position
+	for i := range report.Results {
+		retries = append(retries, report.Results[i].Retries...)
+	}
+	v.Retries = v.instead(retries)
 	v.Complete = report.Complete && v.Gone == 0
 	v.Doubtful = report.Outcomes[pending.NotConfirmed] > 0
 	for _, o := range outcomes {

@@ -86,6 +86,25 @@ func (s *selection) Back() string { return web.LinkQuery(listRoute, s.Search.Que
 // Query returns the URL parameters that select the records. It omits the limit, and the due time that a reschedule sets.
 func (s *selection) Query() url.Values { return s.query(s.Search.Query()) }
 
+// Preview links to the selection's preview.
+func (s *selection) Preview() string { return web.LinkQuery(changeRoute, s.resolved()) }
+
+// instead returns the same change for up to a page of other records, or nil if there are none.
+func (s *selection) instead(positions []delay.Position) *selection {
+	if len(positions) == 0 {
+		return nil
+	}
+	other := *s
+	other.Matching = false
+	other.Positions = nil
+	for _, at := range positions {
+		if len(other.Positions) < pageSize && !slices.Contains(other.Positions, at) {
+			other.Positions = append(other.Positions, at)
+		}
+	}
+	return &other
+}
+
 // resolved returns the selection as URL parameters, with relative times such as "2h" made absolute.
 func (s *selection) resolved() url.Values {
 	query := s.query(s.Search.resolved())
