@@ -62,10 +62,11 @@ func TestBenchSelfFlagRunsItsOwnScheduler(t *testing.T) {
 
 	for _, want := range []string{
 		"2000 records of 50 bytes, unlimited rate, one instant, 1s after the start", "No record was early, lost, duplicated or refused.",
-		"Memory was measured for this process", "The brokers do not set append times",
+		"Memory was measured for this process",
 	} {
 		require.Contains(t, r.Stdout, want)
 	}
+	require.NotContains(t, r.Stdout, "The brokers do not set append times")
 	require.NotContains(t, r.Stdout, "plain copy", "it was not asked for")
 	require.Empty(t, topicNames(t, brokers))
 }

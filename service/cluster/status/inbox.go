@@ -69,7 +69,7 @@ func (in *inbox) add(rec *delay.Record) {
 	live := rec.Offset >= in.end
 	at := time.UnixMilli(rec.Timestamp).UTC()
 	if !rec.AppendTime {
-		// The timestamp was set by the producer, as on the embedded broker, and cannot be trusted. Use the arrival time instead
+		// The timestamp was set by the producer, and cannot be trusted. Use the arrival time instead
 		// if the record has just been written, or if its timestamp is in the future.
 		now := cmp.Or(in.clock.now(), time.Now().UTC())
 		in.clock.observe(now, false)

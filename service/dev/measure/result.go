@@ -29,8 +29,8 @@ type Result struct {
 	DeadLetters   int    `json:"dead_letters"`
 	RefusedReason string `json:"refused_reason,omitempty"` // the reason in the first dead letter
 
-	// BrokerStamped is true if the delivered records have broker timestamps (LogAppendTime). The embedded broker sets
-	// none. Without them, lateness ends when the scheduler sends a record rather than when the broker appends it.
+	// BrokerStamped is true if the delivered records have broker timestamps (LogAppendTime).
+	// Without them, lateness ends when the scheduler sends a record rather than when the broker appends it.
 	BrokerStamped bool `json:"broker_stamped"`
 	// ClockBehind is a lower bound on how far the brokers' clock is behind this machine's.
 	ClockBehind int64  `json:"clock_behind_ms"`
