@@ -53,7 +53,8 @@ func (f *form) decoded() *form {
 // convert returns nil if the step changes nothing.
 func (f *form) convert(s step) *form {
 	out := make([]byte, 0, len(f.text))
-	for at, n := 0, 0; at < len(f.text); at += n {
+	var n int
+	for at := 0; at < len(f.text); at += n {
 		out, n = s(out, f.text[at:])
 	}
 	if string(out) == f.text {
@@ -78,7 +79,8 @@ func (f *form) markSource() {
 	type span struct{ from, to int32 }
 	origins := make([]span, 0, len(f.text))
 	var out []byte
-	for at, n := 0, 0; at < len(f.source.text); at += n {
+	var n int
+	for at := 0; at < len(f.source.text); at += n {
 		out, n = f.step(out[:0], f.source.text[at:])
 		for range out {
 			origins = append(origins, span{int32(at), int32(at + n)})

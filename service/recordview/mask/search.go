@@ -97,7 +97,8 @@ func newAutomaton(patterns []pattern, longest int) *automaton {
 			if len(a.states) > maxStates {
 				return nil
 			}
-			if s := &a.states[p.state]; len(p.text) == n+1 {
+			if len(p.text) == n+1 {
+				s := &a.states[p.state]
 				s.match = s.length
 				s.quotes = p.quotes
 			}

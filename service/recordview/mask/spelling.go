@@ -83,16 +83,17 @@ func (g glob) expression() string {
 	literal := func(s string) string { return wildcards.Replace(regexp.QuoteMeta(s)) }
 	separator := `[` + strings.ReplaceAll(g.between, "-", `\-`) + `]+`
 	words := strings.Split(g.words, "_")
-	expression := literal(words[0])
+	var b strings.Builder
+	b.WriteString(literal(g.written) + "|" + literal(words[0]))
 	for _, word := range words[1:] {
 		switch {
 		case strings.HasPrefix(word, "*"):
-			expression += `(?:` + separator + `|(?-i:[A-Z]))` + literal(word)
+			b.WriteString(`(?:` + separator + `|(?-i:[A-Z]))` + literal(word))
 		case word != "" && word[0] >= 'a' && word[0] <= 'z':
-			expression += `(?:` + separator + word[:1] + `|(?-i:` + strings.ToUpper(word[:1]) + `))` + literal(word[1:])
+			b.WriteString(`(?:` + separator + word[:1] + `|(?-i:` + strings.ToUpper(word[:1]) + `))` + literal(word[1:]))
 		default:
-			expression += separator + literal(word)
+			b.WriteString(separator + literal(word))
 		}
 	}
-	return literal(g.written) + "|" + expression
+	return b.String()
 }
