@@ -99,7 +99,7 @@ func (b *bench) failoverOnce(ctx context.Context, kind failoverKind) (r failover
 	f := b.fixture(ctx)
 	defer f.close()
 	group := repeat(members, func(n int) *process { return f.startMember(kind, n) })
-	awaitIdleGroup(ctx, group)
+	awaitIdleGroup(ctx, group, readyWait)
 	owned := group[0].ownedPartitions(ctx)
 
 	// The window begins before the kill, to include the records that the member has sent but not committed.
@@ -234,9 +234,9 @@ func (d deliveries) splitBySource(source deliveries, partitions []int32) (inside
 }
 
 // awaitIdleGroup waits until each member has an equal share of the partitions and no pending record.
-func awaitIdleGroup(ctx context.Context, group []*process) {
+func awaitIdleGroup(ctx context.Context, group []*process, timeout time.Duration) {
 	for _, p := range group {
-		p.await(ctx, readyWait, slowPoll, "an equal share of the partitions, with nothing pending", func(s status) bool {
+		p.await(ctx, timeout, slowPoll, "an equal share of the partitions, with nothing pending", func(s status) bool {
 			return s.Health.Ready && len(s.Partitions) == partitions/len(group) && s.pending() == 0
 		})
 	}

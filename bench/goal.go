@@ -73,7 +73,9 @@ var (
 	goalNamedBurst  = goal{must: 0.7, aim: 0.9, atLeast: true}
 	goalNamedLate   = goal{must: 25, aim: 5, unit: " ms"}
 	goalNamedRecord = goal{must: 64, aim: 32, unit: " B"}
+	goalMetadata    = goal{must: 1024, unit: " B"}
 	goalFind        = goal{must: 1.3, aim: 0.2}
+	goalLimit       = goal{must: 10, aim: 2, unit: " %"}
 	goalPaused      = goal{must: 2, aim: 1}
 	goalPausedBytes = goal{must: 10, aim: 8, unit: " B"}
 
@@ -96,18 +98,25 @@ var (
 	goalCheckTime      = goal{must: 10, unit: " s"}
 	goalForeignTopics  = goal{must: 1.2}
 
+	goalIdleLimit    = goal{must: 340, unit: " kB/s"}
+	goalIdleFailover = goal{must: 600, unit: " kB/s"}
+	goalJoin         = goal{must: 6, unit: " MB"}
+	goalOneBacklog   = goal{must: 85, atLeast: true, unit: "/s"}
+	goalExactBacklog = goal{must: 70, atLeast: true, unit: "/s"}
+
 	goalRunLate  = goal{must: 2, aim: 1.1}
 	goalRunBurst = goal{must: 3, aim: 1.5}
 	goalSchedule = goal{must: 400, aim: 200, unit: " B"}
 
-	goalSteadyP50  = goal{must: 2, aim: 0.5, unit: " ms"}
-	goalSteadyP99  = goal{must: 3, aim: 1.5}
-	goalSkip       = goal{must: 0.2, aim: 0.02}
-	goalRecovery   = goal{must: 2, aim: 0.5, unit: " s"}
-	goalPartitions = goal{must: 1.2, aim: 1}
-	goalCarry      = goal{must: 2, aim: 1.1}
-	goalExactBurst = goal{must: 0.8, aim: 0.95, atLeast: true}
-	goalVisible    = goal{must: 150, aim: 70, unit: " ms"} // required: transaction.interval + 100 ms; desired: + 20 ms
+	goalSteadyP50     = goal{must: 2, aim: 0.5, unit: " ms"}
+	goalSteadyP99     = goal{must: 3, aim: 1.5}
+	goalSkip          = goal{must: 0.2, aim: 0.02}
+	goalRecovery      = goal{must: 2, aim: 0.5, unit: " s"}
+	goalPartitions    = goal{must: 1.2, aim: 1}
+	goalProgressBytes = goal{must: 2, aim: 0.5, unit: " %"}
+	goalCarry         = goal{must: 2, aim: 1.1}
+	goalExactBurst    = goal{must: 0.8, aim: 0.95, atLeast: true}
+	goalVisible       = goal{must: 150, aim: 70, unit: " ms"} // required: transaction.interval + 100 ms; desired: + 20 ms
 )
 
 // unenforced returns why this machine is too slow or busy to enforce requirements on absolute rates and times,

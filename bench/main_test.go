@@ -58,7 +58,7 @@ func TestAllInvalidFlagsAreReported(t *testing.T) {
 
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr.String(), `unknown measurement "bust": choose from burst, producer, steady, fast, retry, restart`)
-	for _, want := range []string{"-n, -large", "-far has to be at least 10", "-runs is -1", "-window has to be at least 1s", "-least-delay is 2m0s and -most-delay 1m0s"} {
+	for _, want := range []string{"-n, -large", "-far has to be at least 10", "-runs is -1", "-window at least 1s", "-least-delay is 2m0s and -most-delay 1m0s"} {
 		require.Contains(t, stderr.String(), want)
 	}
 	require.Contains(t, stderr.String(), `unexpected argument "more"`)

@@ -20,7 +20,7 @@ const leastLoadRate = 100_000
 
 // sizeFlags are the flags that change the workload. Setting one disables -write, because the published results must be those of
 // the default workload.
-var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate window for least-delay most-delay scattered-span reads-scale reads-time input")
+var sizeFlags = strings.Fields("n far large rate fast-rate retry-rate limit-rate window for least-delay most-delay scattered-span reads-scale reads-time input")
 
 // options are the command's flags, and the durations derived from them.
 type options struct {
@@ -29,7 +29,7 @@ type options struct {
 	records, far, large   int
 	runs                  int
 	rate, fastRate        int
-	retryRate             int
+	retryRate, limitRate  int
 	length, lead          time.Duration
 	leastDelay, mostDelay time.Duration
 	span, farLead         time.Duration
@@ -100,15 +100,16 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, restart, replay, scan, named-burst, exactly-once-burst, init-burst, init-exactly-once, carry, baseline and find, and of the dead letters of console; incident takes two fifths of it")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, restart, replay, scan, named-burst, exactly-once-burst, init-burst, init-exactly-once, carry, baseline, cancel and find, and of the dead letters of console; incident takes two fifths of it")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, skip, scattered, history, console and tenants-pending, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
-	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, named-steady, exactly-once-steady, carry, baseline, pause and console")
+	f.IntVar(&o.rate, "rate", 10_000, "records per second for steady, progress, named-steady, exactly-once-steady, carry, baseline, pause and console")
 	f.IntVar(&o.fastRate, "fast-rate", 50_000, "records per second for fast")
 	f.IntVar(&o.retryRate, "retry-rate", 10_000, "failures per second for retry")
-	f.DurationVar(&o.window, "window", 10*time.Second, "time over which tenants measures a rate; named-steady, exactly-once-steady, baseline, pause and console last a multiple of it")
-	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast and retry send")
+	f.IntVar(&o.limitRate, "limit-rate", 2000, "rate limit for limit, in records per second")
+	f.DurationVar(&o.window, "window", 10*time.Second, "time over which limit and tenants measure a rate; named-steady, exactly-once-steady, baseline, cancel, pause, sidecars and console last a multiple of it")
+	f.DurationVar(&o.length, "for", time.Minute, "how long steady, fast, progress and retry send")
 	f.DurationVar(&o.leastDelay, "least-delay", time.Second, "minimum random delay")
 	f.DurationVar(&o.mostDelay, "most-delay", time.Minute, "maximum random delay")
 	f.DurationVar(&o.lead, "lead", 0, "time to produce a burst before it is due (default: derived from -n)")
@@ -213,8 +214,8 @@ func (o *options) validate(rest []string) error {
 	if o.far < 10 || o.span < time.Second {
 		errs = append(errs, errors.New("-far has to be at least 10, -scattered-span at least 1s"))
 	}
-	if o.window < time.Second {
-		errs = append(errs, errors.New("-window has to be at least 1s"))
+	if o.limitRate < 1 || o.window < time.Second {
+		errs = append(errs, errors.New("-limit-rate has to be at least 1, -window at least 1s"))
 	}
 	if !(o.readsScale > 0 && o.readsTime > 0) {
 		errs = append(errs, errors.New("-reads-scale and -reads-time have to be above 0"))

@@ -132,7 +132,7 @@ func (r *tenantRun) startGroup(ctx context.Context) {
 	for _, p := range r.group {
 		p.start()
 	}
-	awaitIdleGroup(ctx, r.group)
+	awaitIdleGroup(ctx, r.group, readyWait)
 }
 
 // pause pauses a cohort's tenants through the service behind `scheduler targets pause`, which saves a process for each.
