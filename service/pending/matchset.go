@@ -30,6 +30,7 @@ const (
 	carriedSince // such a later copy
 	otherDue     // the due time is uncertain: it is unknown whether the scheduler accepted a reschedule
 	expiresFirst // the record would expire by the new due time that a release or reschedule gives it
+	tooFar       // that new due time is beyond the source's max_delay
 	expiresEarly // the record is due after its deadline, so a scheduler may dead-letter it as soon as it reads it
 	snoozed      // a consumer has put the record off without failing
 	isCancel

@@ -108,9 +108,11 @@ type Plan struct {
 	// Schedules is like Summary.Schedules, for a preview.
 	Schedules *Schedules `json:"-"`
 
-	last      *rank // the sort key of the last selected record; nil unless Change.Limit leaves matches out
-	expiring  int64 // how many of the matched records expire before their new due time
-	unchecked int64 // how many are postponed although their scheduler may have another max_delay
+	last      *rank         // the sort key of the last selected record; nil unless Change.Limit leaves matches out
+	expiring  int64         // how many of the matched records expire before their new due time
+	tooFar    int64         // how many of the others would be due beyond their max_delay
+	maxDelay  time.Duration // the lowest of those
+	unchecked int64         // how many are postponed although their scheduler may have another max_delay
 	change    Change
 	unlisted  unlistedCheck
 	finders   []finder // lets Apply find the same records again
@@ -118,6 +120,9 @@ type Plan struct {
 	sent     []delay.Position // the first records of Change.Positions that were sent
 	starting []*Partition     // those whose first commit is needed, and expected from a running scheduler
 }
+
+// Changeable returns how many of the matches allow the new due time. Basis.Notes says why the others do not.
+func (p *Plan) Changeable() int64 { return p.Matched - p.expiring - p.tooFar }
 
 // needsScheduler reports whether the change can be made only while a scheduler runs.
 func (p *Plan) needsScheduler() bool { return p.change.Action != Cancel && p.Matched > 0 }
@@ -230,6 +235,9 @@ func (p *Plan) warnings(members int) (notes []string) {
 		notes = append(notes, fmt.Sprintf(
 			"%d of the %d matches would be due after their deadline, and will be refused: scheduler pending show gives a record's deadline", p.expiring, p.Matched))
 	}
+	if p.tooFar > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the %d matches will be refused, because %s", p.tooFar, p.Matched, beyondMaxDelay(p.maxDelay)))
+	}
 	if p.unchecked > 0 {
 		notes = append(notes, maxDelayNote(p.unchecked, p.Matched))
 	}
@@ -261,9 +269,14 @@ func (p *Plan) count(w *matchSet) {
 func (p *Plan) add(in *Partition, e entry) {
 	p.Matched++
 	p.Unnamed += one(!e.is(named))
-	p.expiring += one(e.is(expiresFirst))
-	staysUnchanged := e.is(held | refused | otherRules | expiresFirst)
-	if !staysUnchanged && p.change.postpones(e.due) {
+	switch {
+	case e.is(expiresFirst):
+		p.expiring++
+	case e.is(held | refused | otherRules), !p.change.postpones(e.due):
+	case e.is(tooFar):
+		p.tooFar++
+		p.maxDelay = min(cmp.Or(p.maxDelay, math.MaxInt64), in.source.Rules.MaxDelay)
+	default:
 		p.unchecked += one(in.hasOtherRefusals(in.set))
 	}
 }
@@ -278,6 +291,8 @@ func (p *Plan) limitTo(first []match) {
 	p.Matched = 0
 	p.Unnamed = 0
 	p.expiring = 0
+	p.tooFar = 0
+	p.maxDelay = 0
 	p.unchecked = 0
 	for _, m := range first {
 		partitions[m.p] = true

@@ -216,8 +216,7 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		rec.Headers = out.Headers
 		req := c.p.judgeUnlisted(parser, &rec)
 		if req.Refusal != nil && req.Refusal.Reason == delay.ReasonDelayOutOfRange {
-			return fmt.Sprintf("the new time is more than max_delay (%s) after the record was first produced: choose an earlier time, "+
-				"raise sources[].max_delay, or have its producer write it again", preflight.Long(c.p.source.Rules.MaxDelay))
+			return beyondMaxDelay(c.p.source.Rules.MaxDelay)
 		}
 		if ref := cmp.Or(req.Refusal, req.Conflict); ref != nil {
 			return "with the new time, the record would be dead-lettered: " + c.p.source.MaskedDetail(&rec, ref)
@@ -234,6 +233,11 @@ func (c *changer) whyInvalid(parser *delay.Parser, original *delay.Record, out *
 		}
 	}
 	return ""
+}
+
+func beyondMaxDelay(maxDelay time.Duration) string {
+	return fmt.Sprintf("the new time is more than max_delay (%s) after the record was first produced: choose an earlier time, "+
+		"raise sources[].max_delay, or have its producer write it again", preflight.Long(maxDelay))
 }
 
 // retention returns a topic's retention.ms, or 0 if it is unlimited or cannot be read. It ignores

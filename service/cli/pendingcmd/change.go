@@ -149,9 +149,12 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 	}
 	printTimes(messages, &change, wall.Now())
 	asks := plan.Matched > 0 && !yes && !change.DryRun
+	if asks && plan.Changeable() == 0 {
+		return command.ErrReported // The plan's notes say why.
+	}
 	if asks {
 		printUncancelled(messages, schedules.Wait())
-		if err := command.Confirm(s.c, question(&change, plan.Matched)); err != nil {
+		if err := command.Confirm(s.c, question(&change, plan.Changeable())); err != nil {
 			return err
 		}
 	}

@@ -202,3 +202,9 @@ func TestCancelAndReleaseRefuseCommaSeparatedTargets(t *testing.T) {
 	}
 	require.Equal(t, "012", offsets(s.cli("list")))
 }
+
+func TestRescheduleBeyondMaxDelayIsRefusedBeforeItsQuestion(t *testing.T) {
+	out := newSurfaces(t).cli("reschedule", "--all", "--delay", "100d")
+	require.Contains(t, out, "3 of the 3 matches will be refused, because the new time is more than max_delay (90d) after")
+	require.NotContains(t, out, "--yes")
+}

@@ -156,3 +156,18 @@ func TestResultShowsNewDueTimeAndWarning(t *testing.T) {
 		require.Regexp(t, `due 2040-01-02.*; mind max_delay`, result.Text())
 	})
 }
+
+func TestPreviewRefusesTimeBeyondMaxDelay(t *testing.T) {
+	old := order("old", "")
+	old.Timestamp = time.Now().Add(-20 * 24 * time.Hour)
+	old.Headers[1].Value = []byte("2592000000") // 30 days, or a new group would hold it
+	f := serve(t, old, order("new", ""))
+
+	some := f.Partial("pending-change?action=reschedule&matching=1&due=80d").Text()
+	require.Contains(t, some, "Reschedule 1 pending record to")
+	require.Contains(t, some, "1 of the 2 matches will be refused, because the new time is more than max_delay (90d) after")
+
+	all := f.Partial("pending-change?action=reschedule&matching=1&due=100d")
+	require.Contains(t, all.Text(), "2 of the 2 matches will be refused")
+	require.Empty(t, all.Form(changeRoute), "there is nothing to confirm")
+}
