@@ -104,7 +104,8 @@ A sample shop is writing orders, payments, emails and subscriptions. Log in and 
   Schedules     See when sales-report runs next in Berlin, and trigger it now.
   Targets       Pause payments, watch its backlog grow, and resume it. newsletter has a rate limit,
                 and its noisy tenant megamart has its own. Pause megamart alone.
-  Dead letters  Replay an error group. DESERIALIZE_FAILED fails again, and the others succeed.
+  Dead letters  Replay an error group. DESERIALIZE_FAILED fails again until you edit a record, and make
+                its total_cents a whole number. The others succeed.
 `
 
 func printDevExamples(w io.Writer, d *app.Dev, o app.DevOptions, self string) {

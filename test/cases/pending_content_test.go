@@ -64,7 +64,7 @@ func TestPendingCommandsChangeOnlyRecordsWithTheContent(t *testing.T) {
 		return answered && later.Pending == 200 && push.Pending == 200
 	}, waitTimeout, 100*time.Millisecond)
 
-	require.Contains(t, run("pending release --field channel=sms --header tenant=acme --yes", 1), "90 rescheduled")
+	require.Regexp(t, `(?s)/\d+ +released .*90 released`, run("pending release --field channel=sms --header tenant=acme --yes", 1))
 	p.awaitPending(981-len(urgent), waitTimeout)
 	var arrived []string
 	for _, r := range w.arrived("a", len(urgent), waitTimeout) {

@@ -158,7 +158,7 @@ func (s *session) change(change pending.Change, yes bool, output string) error {
 			return err
 		}
 	}
-	results := newResults(s.c.OutOrStdout(), output)
+	results := newResults(s.c.OutOrStdout(), output, change.Action)
 	sum, err := call(s, func(ctx context.Context, _ pending.OnRead) (pending.Summary, error) {
 		defer context.AfterFunc(ctx, schedules.Stop)()
 		sum, err := s.Apply(ctx, plan, results.add, func(_, _ int64) {

@@ -25,14 +25,15 @@ const rowsPerOutcome = 20
 type results struct {
 	w      *bufio.Writer // remembers its first write error, which Flush returns
 	output string
+	action pending.Action
 	count  atomic.Int64
 	rows   map[pending.Outcome][][]string // the buffered rows for table output
 	// retries has the positions of the first retries that wait for records that were already sent.
 	retries []string
 }
 
-func newResults(w io.Writer, output string) *results {
-	r := &results{w: bufio.NewWriter(w), output: output, rows: map[pending.Outcome][][]string{}}
+func newResults(w io.Writer, output string, action pending.Action) *results {
+	r := &results{w: bufio.NewWriter(w), output: output, action: action, rows: map[pending.Outcome][][]string{}}
 	switch output {
 	case "json":
 		fmt.Fprint(r.w, "{\n  \"results\": [")
@@ -62,9 +63,17 @@ func (r *results) add(res pending.Result) {
 		}})
 	default:
 		if rows := r.rows[res.Outcome]; len(rows) < rowsPerOutcome {
-			r.rows[res.Outcome] = append(rows, []string{cmp.Or(res.Position.String(), "-"), string(res.Outcome), describe(&res)})
+			r.rows[res.Outcome] = append(rows, []string{cmp.Or(res.Position.String(), "-"), r.label(res.Outcome), describe(&res)})
 		}
 	}
+}
+
+// label names an outcome for people. JSON and CSV have the outcome of a reschedule for a release too.
+func (r *results) label(o pending.Outcome) string {
+	if o == pending.Rescheduled && r.action == pending.Release {
+		return "released"
+	}
+	return string(o)
 }
 
 func describe(r *pending.Result) string {
@@ -95,7 +104,7 @@ func (r *results) finish(sum *pending.Summary, messages io.Writer) error {
 	var counts []string
 	for _, o := range slices.Sorted(maps.Keys(sum.Outcomes)) {
 		rows = append(rows, r.rows[o]...)
-		counts = append(counts, fmt.Sprintf("%d %s", sum.Outcomes[o], strings.ReplaceAll(string(o), "_", " ")))
+		counts = append(counts, fmt.Sprintf("%d %s", sum.Outcomes[o], strings.ReplaceAll(r.label(o), "_", " ")))
 	}
 	if r.output == "json" {
 		fmt.Fprintf(r.w, "\n  ],\n  \"summary\": %s\n}\n", jsonLine(sum))
