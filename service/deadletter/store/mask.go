@@ -81,7 +81,7 @@ func (t *txn) searchable(mask string) string {
 
 const (
 	// headingOfCause selects from the incident h that is the heading of error group c. Its offset may have been reused.
-	headingOfCause = " from incident h join branch hb on hb.id = h.branch where h.log = c.heading_log and h.off = c.heading_off and hb.cause = c.id"
+	headingOfCause = " from incident h where h.log = c.heading_log and h.off = c.heading_off and (select cause from branch where id = h.branch) = c.id"
 
 	// These are SQL expressions for incident i and error group c.
 	incidentMask   = "coalesce(i.mask, 0)"

@@ -89,6 +89,12 @@ func (p *postgres) begin(ctx context.Context, db *sql.DB, _ time.Duration) (*sql
 	return tx, nil
 }
 
+// tune turns compilation off for the transaction. It takes the server 30 times as long as the queries for matches or for headings.
+func (p *postgres) tune(ctx context.Context, tx *sql.Tx) error {
+	_, err := tx.ExecContext(ctx, "set local jit = off")
+	return err
+}
+
 func (p *postgres) close() error { return nil }
 
 // insert passes one array for each column, so that the same statement works for any number of rows.

@@ -18,7 +18,7 @@ const maxMatchGap = 4096
 
 // among implements engine. Each row looks itself up in a blob. A join with the offsets could take quadratic time, because the
 // planner's statistics lack a new error group and make it expect one row.
-func (p *postgres) among(ctx context.Context, t *txn, offsets map[int64][]int64) (c condition, byKey bool, err error) {
+func (p *postgres) among(_ context.Context, _ *txn, offsets map[int64][]int64) (c condition, byKey bool, err error) {
 	var ranges []matchRange
 	var blob []byte
 	for _, log := range slices.Sorted(maps.Keys(offsets)) {
@@ -34,9 +34,7 @@ func (p *postgres) among(ctx context.Context, t *txn, offsets map[int64][]int64)
 		}
 	}
 	isSet := "get_byte(?, cast(" + string(appendIndex(nil, ranges)) + " as integer)) = 1"
-	// Compiling the index of 150 ranges takes the server 30 times as long as the query. The setting ends with the transaction.
-	_, err = do(ctx, t, sqlf("select set_config(name, 'off', true) from pg_settings where name = 'jit'"))
-	return func(q *query) { q.add(isSet, blob) }, false, err
+	return func(q *query) { q.add(isSet, blob) }, false, nil
 }
 
 // appendIndex appends an SQL expression for the index of incident i's byte, which is null outside the ranges. It is a

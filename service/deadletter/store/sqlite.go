@@ -181,6 +181,8 @@ func (f *sqliteFile) begin(ctx context.Context, _ *sql.DB, free time.Duration) (
 	}
 }
 
+func (f *sqliteFile) tune(context.Context, *sql.Tx) error { return nil }
+
 func isBusy(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&0xff == sqlite3.SQLITE_BUSY

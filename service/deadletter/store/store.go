@@ -65,6 +65,8 @@ type engine interface {
 	// begin starts a transaction that excludes other writers until it ends. The parameter "free" is the time since
 	// this process last wrote, so that begin can pause to give other processes a chance at the lock.
 	begin(ctx context.Context, db *sql.DB, free time.Duration) (*sql.Tx, error)
+	// tune prepares a transaction for its queries.
+	tune(ctx context.Context, tx *sql.Tx) error
 	insert(ctx context.Context, tx *sql.Tx, table string, columns []column, rows [][]any, rest string) error
 	// search prepares a case-insensitive SQL search for a substring. It returns a function that builds the condition
 	// for a given column, and the value to bind to that condition's placeholder.
@@ -162,7 +164,10 @@ func (s *Store) run(ctx context.Context, doing string, tx *sql.Tx, err error, f 
 	}
 	now := s.now()
 	t := &txn{Tx: tx, engine: s.engine, now: now.Add(wall.Offset()), machineNow: now, hide: s.hide}
-	t.outdated, err = outdatedMasks(ctx, t, s.mask)
+	err = s.engine.tune(ctx, tx)
+	if err == nil {
+		t.outdated, err = outdatedMasks(ctx, t, s.mask)
+	}
 	if err == nil {
 		err = f(t)
 	}
