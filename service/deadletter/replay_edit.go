@@ -23,10 +23,7 @@ func (l *loader) applySealed(rec *delay.Record, out *delay.Outgoing) error {
 	return err
 }
 
-const (
-	warnIgnoredEdit    = `the precheck answered with both "ok" and "edit", so the edit was ignored: leave out "ok" to edit a record`
-	warnRestoredDigits = `the precheck rounded numbers, as in 12.5 for 12.50, so they keep their original digits: to send such a change, answer with "value_base64"`
-)
+const warnRestoredDigits = `the precheck rounded numbers, as in 12.5 for 12.50, so they keep their original digits: to send such a change, answer with "value_base64"`
 
 // precheck passes each record of the current batch to the shell command given with "dlq replay --precheck". It keeps the records
 // that the command accepts or edits, and skips those that it rejects.
@@ -44,9 +41,6 @@ func (l *loader) precheck(ctx context.Context) error {
 		b := l.next
 		out := asked.records[i]
 		at := asked.position(i)
-		if a.IgnoredEdit {
-			l.warn([]string{warnIgnoredEdit})
-		}
 		if a.Edit != nil {
 			if a.Rejected, err = l.applyAnswer(ctx, at, &out, a.Edit); err != nil {
 				return fmt.Errorf("apply the precheck's edit of %s: %w", at, err)

@@ -90,7 +90,7 @@ or value_base64; null stays null. The command must write and flush one line per 
   {"ok":true}
   {"ok":false,"reason":"total must not be negative"}
   {"edit":{"value_json":{"total":4},"headers":{"type":"order.v2","legacy":null}}}
-An edit has no "ok", and needs dead_letters.allow_edits. It may have one of value, value_json and
+An edit needs dead_letters.allow_edits. It may have one of value, value_json and
 value_base64; null removes a header. A value with a schema is in value_json too, and is encoded with it.
 A rejected record stays open, with the reason as its note. If the command exits, writes anything
 else or does not respond for a minute, the replay stops and shows the command's standard error.

@@ -176,7 +176,7 @@ func answers(lines ...string) string {
 func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	x := newEditable(t)
 	r := deadletter.Request{By: "anna", Precheck: answers(
-		`{"ok":true,"value":"echoed","edit":{"value":"{}"}}`, `{"edit":{"headers":{"replay-count":"0"}}}`,
+		`{"ok":true,"value":"echoed"}`, `{"edit":{"headers":{"replay-count":"0"}}}`,
 		`{"edit":{"value_json":{"amount":1290,"currency":"EUR"},"headers":{"type":"v2"}}}`)}
 	off, err := x.process(0, false).Replay(t.Context(), r, nil)
 	require.ErrorContains(t, err, "dead_letters.allow_edits")
@@ -188,7 +188,6 @@ func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int64{2, 1, 1}, []int64{done.Sent, done.Skipped, done.Edited})
 	require.Len(t, done.Edits[0].Differences, 2)
-	require.Contains(t, done.Warnings[0], `both "ok" and "edit"`)
 	require.Equal(t, letter(0).Value, x.sent[0].Value)
 	require.Nil(t, delay.Find(x.sent[0].Headers, delay.HeaderReplayEdited))
 	x.sent = x.sent[1:]
@@ -197,6 +196,19 @@ func TestValidationScriptCanEditRecordsBeforeReplay(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, deadletter.Open, skipped.State)
 	require.Contains(t, skipped.Note, "header replay-count: it belongs to the scheduler")
+}
+
+func TestApprovedRecordIsNeverSentWithoutItsEdit(t *testing.T) {
+	x := newEditable(t)
+	r := deadletter.Request{By: "anna", Precheck: answers(`{"ok":false}`, `{"ok":false}`,
+		`{"ok":true,"edit":{"value_json":{"amount":1290,"currency":"EUR"},"headers":{"type":"v2"}}}`)}
+	off, err := x.process(0, false).Replay(t.Context(), r, nil)
+	require.Empty(t, x.sent)
+	require.ErrorContains(t, err, "dead_letters.allow_edits")
+
+	done, err := x.process(1, true).Resume(t.Context(), off.ID, false, nil)
+	require.NoError(t, err)
+	x.requireEditSent(done.ID)
 }
 
 func TestSensitiveFieldsAreRedactedInValidationScriptOutput(t *testing.T) {

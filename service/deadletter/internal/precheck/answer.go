@@ -22,13 +22,12 @@ var input = regexp.MustCompile(`["'](position|key|value|key_base64|value_base64|
 
 // Answer is the decision of the user's precheck command on one record. The zero Answer means that the record is sent unchanged.
 type Answer struct {
-	Rejected    string // why the record is not sent
-	Edit        *edit.Change
-	IgnoredEdit bool // the answer has both "ok" and "edit", so its edit is not applied
+	Rejected string // why the record is not sent
+	Edit     *edit.Change
 }
 
 // parseAnswer parses one line of output from the user's precheck command, which approves, rejects or edits each record of a
-// replay. An edit counts only if the line has no field "ok".
+// replay. An edit counts unless "ok" is false.
 func parseAnswer(line []byte) (Answer, error) {
 	var v struct {
 		OK     *bool           `json:"ok"`
@@ -42,14 +41,14 @@ func parseAnswer(line []byte) (Answer, error) {
 		return Answer{}, fmt.Errorf("the precheck printed its input instead of an answer: %w", errNoVerdict)
 	case err != nil, v.OK == nil && v.Edit == nil:
 		return Answer{}, fmt.Errorf("the precheck printed %q: %w", oneLine(string(line)), errNoVerdict)
-	case v.OK == nil:
+	case v.OK == nil, *v.OK && v.Edit != nil && string(v.Edit) != "null":
 		change, err := parseEdit(v.Edit)
 		if err != nil {
 			return Answer{}, fmt.Errorf("the precheck printed an invalid edit: %w", err)
 		}
 		return Answer{Edit: change}, nil
 	case *v.OK:
-		return Answer{IgnoredEdit: bytes.HasPrefix(v.Edit, []byte("{"))}, nil
+		return Answer{}, nil
 	}
 	if why := oneLine(v.Reason); why != "" {
 		return Answer{Rejected: "precheck: " + why}, nil
