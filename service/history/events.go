@@ -183,6 +183,8 @@ func (k *search) provenCancellation(r *keyRecord) Event {
 	neverArrived := r.delivery.missed() && r.delivery.holdsOlder && !r.delivery.mayHaveExpired()
 	neverDue := r.NotDue || r.Ender.Timely && (r.Named || r.Confirmed)
 	if !neverDue && !neverArrived && !k.Config.ExactlyOnce() {
+		e.Verification = NotVerified
+		e.unverified = crashCaveat
 		e.Detail = join("; ", e.Detail, crashCaveat)
 	}
 	return e

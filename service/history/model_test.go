@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -329,7 +328,7 @@ func (m *model) check() {
 // judge returns what is wrong with a record's outcome, and remembers what it says.
 func (m *model) judge(r *timer, e Event) string {
 	ended := e.Kind == EventCancelled || e.Kind == EventReplaced
-	certain := ended && !strings.Contains(e.Detail, crashCaveat)
+	certain := ended && e.Label() == string(e.Kind)
 	r.saidUnsent = r.saidUnsent || certain
 	r.proved = r.proved || certain && r.named && e.Time.Before(r.due)
 	r.saidSent = r.saidSent || e.Kind == EventSent

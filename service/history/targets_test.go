@@ -303,5 +303,7 @@ func TestLateCancelSaysThatACrashMayHaveSentTheRecord(t *testing.T) {
 	require.NotContains(t, f.expect(Query{}, "scheduled cancelled", "").Events[1].Detail, crashCaveat)
 
 	f.expireBeforeOlder()
-	require.Contains(t, f.expect(Query{}, "scheduled cancelled", "").Events[1].Detail, crashCaveat)
+	h := f.expect(Query{}, "scheduled cancelled", "")
+	require.Contains(t, h.Events[1].Detail, crashCaveat)
+	require.Equal(t, "cancelled, not verified ("+crashCaveat+")", h.Summary)
 }
