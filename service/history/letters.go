@@ -165,7 +165,7 @@ func (k *search) takeLetter(ctx context.Context, in *pending.Range, rec *delay.R
 	if !matches && !candidate {
 		return
 	}
-	l := &letter{Letter: k.Mask.Letter(rec), at: in.Position(rec.Offset)}
+	l := &letter{Letter: k.Letter(ctx, rec), at: in.Position(rec.Offset)}
 	follows := delayIDOf(rec)
 	if id != nil {
 		matches = follows == id.String() || readAt(&l.Letter) == id.First

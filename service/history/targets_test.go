@@ -11,10 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/offset"
 	"delay-scheduler/internal/testing/testkafka"
+	"delay-scheduler/internal/testing/testregistry"
 	"delay-scheduler/service/pending"
 )
 
@@ -289,6 +291,41 @@ func TestHistoryHidesMaskedHeaders(t *testing.T) {
 			f.config.DeadLetters.Mask = []string{name}
 			require.NotContains(t, shown(), "secret")
 		})
+	}
+}
+
+func TestErrorsOfHistoryAndRetriesHideMaskedAvroFields(t *testing.T) {
+	f := newRetryFixture(t)
+	registry := testregistry.Start(t)
+	id := registry.Add(t, "payment", sr.Schema{Schema: `{"type":"record","name":"P","fields":[{"name":"holder","type":"string"}]}`})
+	f.config.SchemaRegistry.URL = registry.URL
+	f.config.DeadLetters.Mask = []string{"holder"}
+	const message = "Jane Doe may not pay John Roe"
+	retry := f.timer("", time.Hour, "last-error-msg", message)
+	letter := f.record("", "", "last-error-msg", message, "dlq-reason", "NON_RETRYABLE")
+	letter.Topic = f.dlq
+	letter.Partition = 0
+	key := testregistry.Frame(id, []byte("\x10Jane Doe"))
+	for _, r := range []*kgo.Record{retry, letter} {
+		r.Key = key
+		r.Value = testregistry.Frame(id, []byte("\x10John Roe"))
+	}
+	f.produce(retry, letter)
+
+	h, err := Read(t.Context(), f.service(), Query{Filter: pending.Filter{Key: key}}, f.lookups, nil)
+	require.NoError(t, err)
+	l, err := f.service().List(t.Context(), pending.Query{LastErrors: true}, nil)
+	require.NoError(t, err)
+
+	shown := map[string]string{"page": f.show(0).Record.LastError, "list": l.Records[0].LastError}
+	for _, e := range h.Events {
+		if e.Kind != EventWaiting {
+			shown[string(e.Kind)] = e.Detail
+		}
+	}
+	require.Len(t, shown, 4)
+	for _, text := range shown {
+		require.Contains(t, text, "***hidden*** may not pay ***hidden***", shown)
 	}
 }
 

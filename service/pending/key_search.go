@@ -19,7 +19,6 @@ import (
 	"delay-scheduler/scheduler"
 	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/cluster/sourcelog"
-	"delay-scheduler/service/recordview/mask"
 )
 
 // maxDelayID is more than the length of any delay-id. A longer header is not kept.
@@ -31,7 +30,6 @@ type KeySearch struct {
 	// These fields are the Service's.
 	Config *config.Config
 	Admin  *kafkaadmin.Admin
-	Mask   *mask.Mask
 	Log    *zap.Logger
 
 	service *Service
@@ -46,7 +44,7 @@ func (s *Service) NewKeySearch() (*KeySearch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &KeySearch{Config: s.config, Admin: s.admin, Mask: s.mask, Log: s.log, service: s, fetcher: fetcher}, nil
+	return &KeySearch{Config: s.config, Admin: s.admin, Log: s.log, service: s, fetcher: fetcher}, nil
 }
 
 // Close closes the search's connections.
@@ -116,6 +114,11 @@ func (k *KeySearch) NumberHint() string { return k.subject.numbers.hint() }
 // PrintKey returns a record's key as listings print it.
 func (k *KeySearch) PrintKey(ctx context.Context, rec *delay.Record) string {
 	return k.service.printKey(ctx, rec)
+}
+
+// Letter returns the failure headers of a record, with its error masked.
+func (k *KeySearch) Letter(ctx context.Context, rec *delay.Record) delay.Letter {
+	return k.service.letter(ctx, rec)
 }
 
 // Cause returns the masked text of a failure, with its consumer group.
@@ -350,7 +353,7 @@ func (r *keyReader) versionOf(ctx context.Context, rec *delay.Record) Version {
 	v := Version{
 		Record: s.describe(ctx, r.w.match(*r.w.find(rec.Offset)), r.parser, rec),
 		Origin: eff.Origin, Written: rec.Timestamp, AppendTime: rec.AppendTime, IsRun: delay.Find(rec.Headers, delay.HeaderScheduleTime) != nil,
-		Change: r.lastChange(rec), Failure: s.mask.Letter(rec), Follows: string(follows[:min(len(follows), maxDelayID)]),
+		Change: r.lastChange(rec), Failure: s.letter(ctx, rec), Follows: string(follows[:min(len(follows), maxDelayID)]),
 		IsCopy: eff.fate != noCopy, Accepted: eff.fate == accepted, Of: eff.Of, rejected: eff.fate == rejected,
 	}
 	v.IsReplay = v.Failure.Replays > 0 && !hasFailed(&v.Failure)

@@ -184,7 +184,7 @@ func (s *Service) records(ctx context.Context, log Log, matches []match, lastErr
 				i := index[rec.Offset]
 				all[i] = s.describe(ctx, matches[i], parser, rec)
 				if lastErrors {
-					s.addLastError(&all[i], rec)
+					s.addLastError(ctx, &all[i], rec)
 				}
 				return true
 			})

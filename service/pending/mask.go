@@ -1,6 +1,8 @@
 package pending
 
 import (
+	"context"
+
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/base/audit"
 	"delay-scheduler/service/deadletter"
@@ -30,12 +32,20 @@ func (s *Service) cause(l *delay.Letter) string {
 	return join(": ", group, i.Class, i.Message)
 }
 
+// letter returns the failure headers of a record, with its error masked.
+func (s *Service) letter(ctx context.Context, rec *delay.Record) delay.Letter {
+	if l := delay.ReadLetter(rec); l.Class+l.Message+l.Detail == "" {
+		return l // Most records have no error, and need no schema.
+	}
+	return s.mask.LetterWith(rec, s.viewer().Secrets(ctx, rec))
+}
+
 // addLastError gives a retry the masked class and message of the failure that led to it.
-func (s *Service) addLastError(r *Record, rec *delay.Record) {
+func (s *Service) addLastError(ctx context.Context, r *Record, rec *delay.Record) {
 	if r.Attempt == 0 {
 		return
 	}
-	l := s.mask.Letter(rec)
+	l := s.letter(ctx, rec)
 	r.LastError = s.cause(&delay.Letter{Class: l.Class, Message: l.Message})
 }
 

@@ -103,7 +103,7 @@ func (s *Service) detail(ctx context.Context, log Log, w *matchSet, at int64) (*
 	}
 	err := p.fetch(ctx, log, []int64{at}, func(rec *delay.Record) bool {
 		d.Record = s.describe(ctx, w.match(*w.find(at)), p.newParser(), rec)
-		s.addLastError(&d.Record, rec)
+		s.addLastError(ctx, &d.Record, rec)
 		d.State = status.state
 		d.EndedBy = status.endedBy
 		d.Detail = status.detail

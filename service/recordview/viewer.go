@@ -19,10 +19,13 @@ type Viewer struct {
 	Schemas *schemaregistry.Client
 }
 
-// Secrets returns what the error of a record must not quote, including the masked fields of a value with a schema.
+// Secrets returns what the error of a record must not quote, including the masked fields of a key or value with a schema.
 func (v Viewer) Secrets(ctx context.Context, rec *delay.Record) mask.Secrets {
 	decoded := *rec
 	if v.Mask != nil {
+		if d := v.Schemas.Decode(ctx, schemaregistry.Key, rec.Key, rec.Headers); d != nil && d.Err == nil {
+			decoded.Key = d.JSON
+		}
 		if d := v.Schemas.Decode(ctx, schemaregistry.Value, rec.Value, rec.Headers); d != nil && d.Err == nil {
 			decoded.Value = d.JSON
 		}

@@ -7,13 +7,15 @@ import (
 )
 
 // Letter is like delay.ReadLetter, but masks the error's class, message and detail.
-func (m *Mask) Letter(rec *delay.Record) delay.Letter {
+func (m *Mask) Letter(rec *delay.Record) delay.Letter { return m.LetterWith(rec, m.SecretsOf(rec)) }
+
+// LetterWith is Letter for a caller that already has the record's Secrets.
+func (m *Mask) LetterWith(rec *delay.Record, secrets Secrets) delay.Letter {
 	l := delay.ReadLetter(rec)
 	shown := l
 	if masked := m.Errors(rec); masked != rec {
 		shown = delay.ReadLetter(masked)
 	}
-	secrets := m.SecretsOf(rec)
 	l.Class = m.Class(shown.Class, secrets)
 	l.Message = m.RedactWith(shown.Message, secrets)
 	l.Detail = m.RedactWith(shown.Detail, secrets)
