@@ -111,7 +111,11 @@ func TestReplayButtonCountsWithLimit(t *testing.T) {
 }
 
 func TestActionOnTickedGroupsKeepsTheFilter(t *testing.T) {
-	x := newFixture(t, testkafka.Fake(t))
+	testkafka.Each(t, actOnTickedGroups)
+}
+
+func actOnTickedGroups(t *testing.T, b testkafka.Broker) {
+	x := newFixture(t, b)
 	groups := []string{
 		x.produce(x.letter("ann", "Declined", "no"), x.letter("bob", "Declined", "no")),
 		x.produce(x.letter("ann", "Invalid", "no"), x.letter("bob", "Invalid", "no")),
