@@ -5,7 +5,7 @@
 // One processor does the same work in about a quarter less CPU time. The garbage collector then shares that processor, so
 // it is made to run less often (gc.go).
 //
-// The package also sets the memory limit of commands (heap.go).
+// The package also sets the memory limit (heap.go).
 package maxprocs
 
 import (

@@ -2,11 +2,11 @@ package setup
 
 import (
 	"os"
-	"runtime/debug"
 
 	"go.uber.org/zap"
 
 	"delay-scheduler/config"
+	"delay-scheduler/internal/base/maxprocs"
 )
 
 // fixedMemory is the memory that every process needs for code, stacks, connections and garbage collector
@@ -74,7 +74,7 @@ func LimitMemory(need int64, log *zap.Logger) {
 		return
 	}
 	limit := need - outsideHeap
-	debug.SetMemoryLimit(limit)
+	maxprocs.LimitHeap(limit)
 	log.Info("memory limit set", zap.Int64("bytes", limit))
 }
 
