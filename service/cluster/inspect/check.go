@@ -52,7 +52,7 @@ func (g *gatherer) collect(ctx context.Context, joined bool) error {
 		return err
 	}
 	defer admin.Close()
-	if g.fetcher, err = setup.Fetcher(g.config); err != nil {
+	if g.fetcher, err = setup.SmallFetcher(g.config); err != nil {
 		return err
 	}
 	defer g.fetcher.Close()

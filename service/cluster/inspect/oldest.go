@@ -91,7 +91,7 @@ func (b Backlog) LongestDelay(ctx context.Context, c *config.Config, topic strin
 	if err != nil {
 		return 0, err
 	}
-	fetcher, err := setup.Fetcher(c)
+	fetcher, err := setup.SmallFetcher(c)
 	if err != nil {
 		return 0, err
 	}

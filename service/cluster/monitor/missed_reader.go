@@ -46,7 +46,7 @@ type kafkaReader struct {
 }
 
 func (m *missedMonitor) runOn(ctx context.Context, admin *kafkaadmin.Admin, c *config.Config) {
-	fetcher, err := setup.Fetcher(c)
+	fetcher, err := setup.SmallFetcher(c)
 	if err != nil {
 		m.log.Error("cannot start a monitor", zap.Error(err))
 		return

@@ -253,7 +253,7 @@ func TestLongSearchHoldsOneChunkAndEndsTheWaitAtItsEnd(t *testing.T) {
 		<-time.After(2 * time.Second)
 		f.do(func() {
 			write(1, cancelHeader)
-			f.perRecord = 100 * time.Microsecond
+			f.perRecord = 200 * time.Microsecond
 		})
 		waited := f.await()
 		require.Greater(t, waited, 2*followSlice)

@@ -84,6 +84,27 @@ func TestSearchOfManyBusyPartitionsEnds(t *testing.T) {
 	})
 }
 
+// Each partition is written at a third of the speed at which one can be read. In turn, they would never all be read to their ends.
+func TestSearchKeepsUpWithSeveralBusyPartitions(t *testing.T) {
+	const partitions, perSecond = 5, 300
+	withWritableSource(t, partitions, func(t *testing.T, f *fakeSource, detail func() string) {
+		f.fill(0, nameHeader, 1)
+		detail()
+		for p := range int32(partitions - 1) {
+			defer start(t, func(ctx context.Context) {
+				for wait.Sleep(ctx, 700*time.Millisecond) {
+					f.fill(p+1, cancelHeader, perSecond)
+				}
+			})()
+		}
+		f.restart(func() {
+			<-time.After(12 * time.Second)
+			f.do(func() { f.perRecord = time.Second / (3 * perSecond) })
+		})
+		require.Less(t, f.await(), 15*time.Second)
+	})
+}
+
 func TestPartitionsThatAreRebuiltOneAfterAnotherShareOnePass(t *testing.T) {
 	const partitions, missed = 4, 3000
 	for name, strays := range map[string]bool{"well placed": false, "the last has a misplaced record": true} {

@@ -41,6 +41,11 @@ func Fetcher(c *config.Config) (*fetch.Fetcher, error) {
 	return fetch.New(fetch.Options{Options: Cluster(c, zap.NewNop())}, zap.NewNop(), nil)
 }
 
+// SmallFetcher is like Fetcher, for reads that run beside the scheduler and outside memory.budget. Together they decode 4 MiB at a time.
+func SmallFetcher(c *config.Config) (*fetch.Fetcher, error) {
+	return fetch.New(fetch.Options{Options: Cluster(c, zap.NewNop()), MaxBytes: efficientFetch}, zap.NewNop(), nil)
+}
+
 // DLQGroup is the consumer group of the DLQ service.
 func DLQGroup(c *config.Config) string { return c.Group.ID + ".dead-letters" }
 
