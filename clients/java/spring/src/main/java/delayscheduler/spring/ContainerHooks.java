@@ -25,6 +25,9 @@ record ContainerHooks(
         ContainerProperties properties = container.getContainerProperties();
         ListenerChain chain = ListenerChain.of(properties.getMessageListener());
         chain.wrapFilters(outcomes);
+        if (isBatch() && chain.methodAdapter() != null) {
+            ListArguments.install(chain.methodAdapter());
+        }
         RecordAttempts records = new RecordAttempts(ownRecordInterceptor(), outcomes, chain::endObservation);
         BatchAttempts batches = new BatchAttempts(ownBatchInterceptor(), outcomes, transactional);
         container.setRecordInterceptor(records);
