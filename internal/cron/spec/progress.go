@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -48,21 +49,26 @@ type Offsets struct {
 	Began, First int64
 	// Repair is the first record that may need a repair; see Ledger.Apply.
 	Repair int64
+	// Exact is the first record whose first run surely followed today's rule. Release 1.1.0 skips more of them, and drops this field.
+	Exact int64
 }
 
 // MarshalJSON writes an array, which fits the lowest commit.metadata_limit.
 func (o *Offsets) MarshalJSON() ([]byte, error) {
-	return json.Marshal([]int64{o.Began, o.First, o.Repair})
+	return json.Marshal([]int64{o.Began, o.First, o.Repair, o.Exact})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (o *Offsets) UnmarshalJSON(text []byte) error {
-	return json.Unmarshal(text, &[...]*int64{&o.Began, &o.First, &o.Repair})
+	o.Exact = math.MaxInt64
+	err := json.Unmarshal(text, &[...]*int64{&o.Began, &o.First, &o.Repair, &o.Exact})
+	o.Exact = min(o.Exact, o.First)
+	return err
 }
 
 // Below returns o for a log that ends at the offset end. New records reuse the offsets of a truncated log.
 func (o *Offsets) Below(end int64) *Offsets {
-	return &Offsets{Began: min(o.Began, end), First: min(o.First, end), Repair: min(o.Repair, end)}
+	return &Offsets{Began: min(o.Began, end), First: min(o.First, end), Repair: min(o.Repair, end), Exact: min(o.Exact, end)}
 }
 
 // OffsetsOr returns p.Offsets. If the commit has none, everything below its offset is finished.

@@ -12,7 +12,8 @@ import (
 type firstRun struct {
 	timing              *spec.Timing
 	at, written, offset int64
-	// unsure is true if compaction may have removed an earlier record, so that the schedule only looks new.
+	// unsure is true if compaction may have removed an earlier record, so that the schedule only looks new,
+	// or if release 1.1.0 may have skipped the run.
 	unsure bool
 }
 

@@ -346,8 +346,11 @@ func (s *Service) describe(t *topic, found []*version, now int64, runs int) Sche
 	return d
 }
 
-// mayHaveUnknownRuns reports whether compaction or a lost commit may hide runs from history.
+// mayHaveUnknownRuns reports whether compaction, a lost commit or an upgrade may hide runs from history.
 func (v *version) mayHaveUnknownRuns(progress *spec.WrittenRuns) bool {
+	if v.first != nil && v.first.unsure {
+		return true
+	}
 	commitWasLost := progress != nil && progress.Gap != nil
 	if v.forgotten || !commitWasLost {
 		return v.forgotten

@@ -211,6 +211,9 @@ func (p *partition) apply(rec *delay.Record) (_ *version, problem error) {
 	v.Headers = nil
 	if o.First != 0 && o.First <= rec.Timestamp {
 		unsure := compacted && wall.Since(time.UnixMilli(rec.Timestamp)) > spec.CompactionLag
+		if p.progress != nil && rec.Offset < p.progress.Offsets.Exact {
+			unsure = unsure || old.timing != nil || rec.Timestamp-o.First > spec.FirstRunAge.Milliseconds()
+		}
 		v.first = &firstRun{timing: o.Timing, at: o.First, written: rec.Timestamp, offset: rec.Offset, unsure: unsure}
 	}
 	v.forgotten = old.forgotten

@@ -170,3 +170,26 @@ func TestF160StartOfNowIsTheNextRunAndThenTheLast(t *testing.T) {
 	form.Start = instant(moved.UnixMilli())
 	requireRuns(f.must(setForm(form)).Changes[0].Schedule, start, moved.Add(720*time.Hour))
 }
+
+func TestFirstRunThatAnOlderReleaseMayHaveSkippedIsUnknown(t *testing.T) {
+	f := setUp(t, 1)
+	join := func(name string, ago time.Duration) {
+		start := instant(time.Now().Add(-ago).UnixMilli())
+		f.must(Request{Action: Set, Forms: []*Form{{Name: name, Target: "t", Every: "720h", Start: start}}})
+	}
+	join("prompt", time.Second)
+	join("skipped", 5*time.Minute)
+	join("returned", -time.Hour)
+	join("returned", time.Second)
+	var offsets spec.Offsets
+	require.NoError(t, offsets.UnmarshalJSON([]byte("[0,4,4]"))) // as 1.1.0 stores them
+	join("late", 5*time.Minute)
+	offsets.First++
+	f.commit(5, spec.WrittenRuns{Offsets: &offsets})
+
+	for name, ran := range map[string]bool{"prompt": true, "skipped": false, "returned": false, "late": true} {
+		s := f.show(name)
+		require.Equal(t, ran, !s.LastRun.IsZero(), name)
+		require.Equal(t, !ran, s.LastRunUnknown, name)
+	}
+}
