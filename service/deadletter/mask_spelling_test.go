@@ -55,6 +55,8 @@ func TestMaskedValueIsHiddenInErrorsClass(t *testing.T) {
 		"NoAccountForJaneDoeError":  "NoAccountFor***hidden***Error",
 		"Bounced(email=jane@other)": "Bounced(email=***)",
 		"Blocked jane-the-header":   "Blocked ***",
+		"shop.JaneDoe":              "shop.***hidden***",
+		"jane@example.com.Error":    "***hidden***.Error",
 		"Email::Bounced":            "Email::Bounced",
 	} {
 		t.Run(class, func(t *testing.T) {
@@ -62,6 +64,28 @@ func TestMaskedValueIsHiddenInErrorsClass(t *testing.T) {
 			rec.Value = []byte(`{"email":"jane@example.com","holder_name":"Jane Doe"}`)
 			require.Equal(t, want, requireHidden(t, personalMask, &rec, personal).Class)
 			require.False(t, newMatcher(&Filter{Classes: []string{"*jane*"}}, Log{}, mask.New(personalMask)).prefilter(&rec))
+		})
+	}
+}
+
+func TestExceptionKeepsItsNameIfMaskedValueIsWordOfIt(t *testing.T) {
+	patterns := []string{"*_id"}
+	for class, word := range map[string]string{
+		"com.shop.ShippingException":         "shipping",
+		"com.stripe.exception.CardException": "stripe",
+		"shop.DefaultPaymentError":           "default",
+	} {
+		t.Run(class, func(t *testing.T) {
+			other := failureOf("k", 1, "last-error-class", class, "last-error-msg", "no")
+			inValue := other
+			inValue.Value = []byte(`{"tenant_id":"` + word + `"}`)
+			inHeader := failureOf("k", 1, "last-error-class", class, "last-error-msg", "no", "tenant-id", word)
+			for _, rec := range []*delay.Record{&inValue, &inHeader} {
+				got := requireHidden(t, patterns, rec, personal)
+				require.Equal(t, class, got.Class)
+				require.Equal(t, requireHidden(t, patterns, &other, personal).Group, got.Group)
+				require.True(t, newMatcher(&Filter{Classes: []string{class}}, Log{}, mask.New(patterns)).prefilter(rec))
+			}
 		})
 	}
 }

@@ -75,6 +75,9 @@ func (m *Mask) Failure(f Failure, s Secrets) Failure {
 
 // Class hides masked values in an error's class. In a type's name no value follows a name, although Card::Declined looks so.
 func (m *Mask) Class(class string, s Secrets) string {
+	if isException(class) {
+		return class
+	}
 	if m.OccursIn(class) && !IsTypeName(class) {
 		class = m.RedactNamed(class)
 	}
@@ -92,6 +95,12 @@ var (
 func IsTypeName(class string) bool {
 	isMarked := strings.HasPrefix(class, "*") || strings.ToLower(class) != class
 	return isMarked && typeName.MatchString(class) && !longNumber.MatchString(class)
+}
+
+// isException reports whether a class is the full name of an exception, such as com.shop.ShippingException. Such a name comes
+// from a program, so it has a record's value, such as "shipping", only by chance.
+func isException(class string) bool {
+	return (strings.HasSuffix(class, "Exception") || strings.HasSuffix(class, "Error")) && strings.Contains(class, ".") && IsTypeName(class)
 }
 
 // IsError reports whether a header holds an error's class, message, stack trace or detail.
@@ -135,6 +144,7 @@ func (m *Mask) Errors(rec *delay.Record) *delay.Record {
 			h.Value = []byte{} // Stars would be read as the root cause.
 		case hidden&part != 0:
 			h.Value = []byte(Stars)
+		case part == delay.PartClass && isException(string(h.Value)):
 		default:
 			h.Value = []byte(secrets.hide(string(h.Value), Stars))
 		}
