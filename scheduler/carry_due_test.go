@@ -164,6 +164,45 @@ func TestCarryKeepsItsReadThroughLapsesOfTheLease(t *testing.T) {
 	})
 }
 
+// The session timeout is 10 s. Each commit succeeds, but its answer comes when the lease of 7 s has just ended.
+func TestCarryGoesOnWhileCommitsAreTooSlowForTheLease(t *testing.T) {
+	const retention = 2 * time.Minute
+	withCarry(t, retention, func(t *testing.T, w *verifier) {
+		t.Cleanup(func() { w.after(time.Minute) }) // Let the last slow commit end.
+		commitsTake := func(d time.Duration) {
+			w.group.transact(func(int) txnOutcome { return txnOutcome{answered: d} })
+			w.group.mu.Lock()
+			defer w.group.mu.Unlock()
+			w.group.answerAfter = d
+		}
+		w.add("", 2*retention)
+		w.start()
+		w.after(retention / 4)
+		commitsTake(7100 * time.Millisecond)
+		w.after(retention / 2)
+		require.Equal(t, 1, w.topic.appended().copies)
+		commitsTake(0)
+		w.after(10 * time.Second)
+		w.crashAndRestart(0)
+		w.finish(2 * retention)
+	})
+}
+
+// Another member may own the partition by then, and would have to reject the copies of what it sends.
+func TestNothingIsCarriedOnceTheGroupMayHaveReassignedThePartition(t *testing.T) {
+	const retention = 2 * time.Minute
+	withCarry(t, retention, func(t *testing.T, w *verifier) {
+		w.add("", 2*retention)
+		w.start()
+		w.after(retention/2 - 10*time.Second - time.Millisecond)
+		w.group.refuse(kafkaio.ErrUnavailable)
+		w.after(retention / 4)
+		require.Zero(t, w.topic.appended().copies)
+		w.group.refuse(nil)
+		w.finish(2 * retention)
+	})
+}
+
 // A record may be in flight when its turn comes, and come back. It cannot wait for a round that ends only after its deletion.
 func TestLongRoundReturnsToRecordThatItLeftBehind(t *testing.T) {
 	const retention = time.Minute
