@@ -317,7 +317,7 @@ func TestErrorsOfHistoryAndRetriesHideMaskedAvroFields(t *testing.T) {
 	l, err := f.service().List(t.Context(), pending.Query{LastErrors: true}, nil)
 	require.NoError(t, err)
 
-	shown := map[string]string{"page": f.show(0).Record.LastError, "list": l.Records[0].LastError}
+	shown := map[string]string{"page": f.show(0).LastError, "list": l.Records[0].LastError}
 	for _, e := range h.Events {
 		if e.Kind != EventWaiting {
 			shown[string(e.Kind)] = e.Detail
