@@ -153,19 +153,23 @@ func TestFaultyCachesSurviveRandomFaults(t *testing.T) {
 	slow(t)
 	for _, seed := range writeSeeds(t) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			var read int64 // A single run may write to the cache and never read it.
-			withHarness(t, func(_ *testing.T, w *harness) {
-				w.drawSettings(seed)
-				m := newWriteModel(w, seed, seed%2 == 0, drawCarry(seed, seed%4 < 2))
-				m.sparse = 2
-				w.limit = small / 4
-				if w.cache.disk == nil {
-					w.useFaultyCache(seed)
-				}
-				m.run()
-				read += w.cache.disk.Stats().Read
-			})
-			require.Positive(t, read)
+			var read int64
+			// A run may write to the cache and never read it. It then proves nothing, so another follows.
+			for run := uint64(0); read == 0; run++ {
+				require.Less(t, run, uint64(8), "the model does not read its cache")
+				seed := seed + run<<32
+				withHarness(t, func(_ *testing.T, w *harness) {
+					w.drawSettings(seed)
+					m := newWriteModel(w, seed, seed%2 == 0, drawCarry(seed, seed%4 < 2))
+					m.sparse = 2
+					w.limit = small / 4
+					if w.cache.disk == nil {
+						w.useFaultyCache(seed)
+					}
+					m.run()
+					read += w.cache.disk.Stats().Read
+				})
+			}
 		})
 	}
 }
