@@ -123,6 +123,12 @@ func (s *Store) Idle(wall time.Time, limit time.Duration) time.Duration {
 	}
 	if due, ok := s.index.NextDue(); ok && due > popped {
 		limit = min(limit, untilPop(due))
+	} else if ok { // A backlog stays in the index, and hides when the other lanes' records are due.
+		for _, l := range s.due.lanes.byID {
+			if l != nil && l.indexedFrom > popped && l.mayHaveIndexed(s.now+limit.Milliseconds()) {
+				limit = min(limit, untilPop(l.indexedFrom))
+			}
+		}
 	}
 	if due, ok := s.index.PausedDue(); ok && due > popped {
 		limit = min(limit, untilPop(due))
