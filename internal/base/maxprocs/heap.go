@@ -66,10 +66,7 @@ func (f *heapFollower) adjust() {
 	if f.limitFor == nil {
 		return
 	}
-	// Setting the limit stops all goroutines for a moment, and reading it does not.
-	if limit := f.limitFor(int64(liveHeap())); limit != int64(readMetric("/gc/gomemlimit:bytes")) {
-		debug.SetMemoryLimit(limit)
-	}
+	debug.SetMemoryLimit(f.limitFor(int64(liveHeap())))
 	if !f.waiting {
 		f.waiting = true
 		runtime.AddCleanup(new(*byte), (*heapFollower).collected, f) // The next collection frees this object, as in postponeGC.
