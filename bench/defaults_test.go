@@ -45,15 +45,17 @@ func withRunsOfDefaults(t *testing.T) results {
 	return published(t).with(b.report)
 }
 
-func TestHeadlineGivesDueOrderBeforeLogOrder(t *testing.T) {
-	all := withRunsOfDefaults(t)
+func TestHeadlineGivesTheFiguresOfConfigInit(t *testing.T) {
+	headline := withRunsOfDefaults(t).render("headline.md")
 
-	headline := all.render("headline.md")
+	require.Regexp(t, `(?s)config init.* 300,000 records/s.* 11 ms.* 21 ms.* 33 s.* 3\.3 times`, headline)
+}
 
-	require.Regexp(t, `\n- After an outage.* 42 s in due order.* 15 s with .overdue_order: log.`, headline)
-	require.Contains(t, headline, "peaks at 400 MiB")
-	require.Regexp(t, `config init.* 300,000 records/s.* 11 ms.* 33 s`, headline)
-	require.Regexp(t, `(?s)\| 42 s \| 4\.2 \|.*\| 33 s \| 3\.3 \|.*\| 15 s \| 1\.5 \|`, all.render("benchmarks.md"))
+func TestPageGivesDueOrderBeforeLogOrder(t *testing.T) {
+	page := withRunsOfDefaults(t).render("benchmarks.md")
+
+	require.Contains(t, page, "a peak of 400 MiB")
+	require.Regexp(t, `(?s)\| 42 s \| 4\.2 \|.*\| 33 s \| 3\.3 \|.*\| 15 s \| 1\.5 \|`, page)
 }
 
 func TestSidecarRowsAreJudgedAndShown(t *testing.T) {

@@ -55,7 +55,7 @@ func (o *options) shortRuns() int {
 	return 5
 }
 
-// headlinePairs returns the number of pairs for the burst in the README. Single pairs differ by a factor of two, so it needs many.
+// headlinePairs returns the number of pairs for the published burst. Single pairs differ by a factor of two, so it needs many.
 func (o *options) headlinePairs() int {
 	if o.runs > 0 || o.quick {
 		return o.shortRuns()

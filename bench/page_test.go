@@ -61,7 +61,7 @@ func TestPublishedPageIsUpToDate(t *testing.T) {
 	}
 }
 
-func TestHeadlineFollowsFromResults(t *testing.T) {
+func TestPublishedFiguresFollowFromResults(t *testing.T) {
 	for want, rates := range map[string][]float64{
 		"about equal (ratio 1.10, 95% interval 0.90 to 1.40, 6 pairs)": {90, 100, 110, 120, 130, 140},
 		"1.30 times as high (95% interval 1.10 to 1.60, 6 pairs)":      {110, 120, 130, 140, 150, 160},
@@ -69,10 +69,11 @@ func TestHeadlineFollowsFromResults(t *testing.T) {
 		root := publishedCopy(t)
 		r := reportOf("Monday")
 		r.add(ratioFigure("burst: throughput / plain copy", perSecond, rates, slices.Repeat([]float64{100}, len(rates))))
+		r.add(medianFigure("config init, burst: throughput", perSecond, []float64{123_000}))
 
 		require.NoError(t, published(t).with(r).publish(root))
 
-		require.Contains(t, readFile(t, root, readmeFile), want)
+		require.Contains(t, readFile(t, root, readmeFile), "123,000 records/s")
 		require.Contains(t, readFile(t, root, pageFile), want)
 	}
 }
@@ -88,8 +89,9 @@ func TestPagesNameReleaseOfTheFiguresThatTheyQuote(t *testing.T) {
 		return all.with(r)
 	}
 
+	require.Contains(t, remeasured("config init, burst: throughput").render("headline.md"), "on release 6.0.0 or 7.0.0,")
+
 	burst := remeasured("burst: throughput")
-	require.Contains(t, burst.render("headline.md"), "on release 6.0.0 or 7.0.0,")
 	require.Regexp(t, "\\| `burst` \\(6.0.0 or 7.0.0\\) \\|\n.*\\| `steady` \\(6.0.0\\) \\|\n", burst.render("benchmarks.md"))
 
 	unquoted := remeasured("burst: CPU per record")
