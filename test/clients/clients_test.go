@@ -74,7 +74,7 @@ func (w world) examples(t *testing.T) {
 	t.Run("the schedule is written", w.checkSchedule)
 	t.Run("nothing is refused", func(t *testing.T) { require.Empty(t, dead.all()) })
 	t.Run("keys land where a Java producer puts them", w.checkKeys)
-	t.Run("gaps are those of the document", func(t *testing.T) { w.checkGaps(t, said["Gaps.java"]) })
+	t.Run("the broker has no gaps", func(t *testing.T) { checkGaps(t, said["Gaps.java"]) })
 }
 
 func (w world) checkExamples(t *testing.T, target *reader) {

@@ -58,16 +58,9 @@ func (w world) checkKeys(t *testing.T) {
 	require.Contains(t, string(value(dead[0].Record, "dlq-detail")), "delay-ms")
 }
 
-// checkGaps checks which features Gaps.java found working. If the embedded broker gains one, also remove
-// it from the list in docs/reference/limits.md.
-func (w world) checkGaps(t *testing.T, said string) {
-	for name, onDev := range map[string]bool{
-		"createTopics": true, "describeTopics": true, "the topic": true, "LogAppendTime": false, "transactions": true,
-	} {
-		want := "gap: " + name + " does not work\n"
-		if w.real || onDev {
-			want = "gap: " + name + " works\n"
-		}
-		require.Contains(t, said, want)
+// checkGaps requires that every feature that Gaps.java tries works, on the embedded broker as on Apache Kafka.
+func checkGaps(t *testing.T, said string) {
+	for _, name := range []string{"createTopics", "describeTopics", "the topic", "LogAppendTime", "transactions"} {
+		require.Contains(t, said, "gap: "+name+" works\n")
 	}
 }

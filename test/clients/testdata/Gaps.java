@@ -7,7 +7,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Does what docs/reference/limits.md says about the embedded broker, and prints what works. */
+/** Tries features that an embedded broker could lack, and prints what works. */
 class Gaps {
     static void attempt(String name, Callable<Boolean> does) {
         boolean works;
