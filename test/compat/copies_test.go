@@ -195,7 +195,7 @@ func (d *deployment) halfRetained(partitions int) {
 	var records []*kgo.Record
 	for p := range partitions {
 		r := d.delayed(p, "old", 30*24*time.Hour)
-		r.Timestamp = time.Now().Add(-13 * time.Hour)
+		r.Timestamp = d.now().Add(-13 * time.Hour)
 		records = append(records, r)
 	}
 	d.produce(records...)

@@ -114,7 +114,7 @@ func TestExactCommitSurvivesUpgradeAndRollback(t *testing.T) {
 // produceExpired writes a record that is due after its deadline, and returns its due time in epoch milliseconds.
 func (d *deployment) produceExpired() int64 {
 	d.t.Helper()
-	deadline := time.Now().Add(time.Hour).UnixMilli()
+	deadline := d.now().Add(time.Hour).UnixMilli()
 	due := deadline + 3*time.Hour.Milliseconds()
 	d.produce(d.record("-delay", 0, "expired", "target-topic", d.name,
 		"deliver-at", strconv.FormatInt(due, 10), "delay-expires-at", strconv.FormatInt(deadline, 10)))

@@ -71,7 +71,7 @@ func (tr *transcript) addPending(d *deployment, step string) {
 	counts := map[string]int{}
 	for _, r := range list.Records {
 		counts[r.Key]++
-		days := max(0, time.Until(r.Due).Round(day)/day)
+		days := max(0, r.Due.Sub(d.now()).Round(day)/day)
 		tr.addf(d, "%s: pending list has %s #%d: %s for %d days, then %s", step, r.Key, counts[r.Key], r.State, days, cmp.Or(r.Refused, r.Target))
 	}
 }
@@ -117,12 +117,12 @@ type activity struct {
 }
 
 // isIdle assumes that each record is due either within an hour, or long after the test.
-func (a activity) isIdle(end int64) bool {
+func (a activity) isIdle(end int64, now time.Time) bool {
 	if a.Phase == "left_alone" {
 		return true
 	}
 	started := a.Progress == "exact" && !a.Rebuilding
-	dueSoon := a.NextDue != 0 && time.Until(time.UnixMilli(a.NextDue)) < time.Hour
+	dueSoon := a.NextDue != 0 && time.UnixMilli(a.NextDue).Sub(now) < time.Hour
 	sending := dueSoon || a.Overdue+a.InFlight > 0
 	return started && a.Position >= end && !sending
 }
@@ -134,7 +134,7 @@ func (d *deployment) awaitIdle(s *server) {
 		end := d.endOf(topic)
 		await(d.t, topic, "idle", func() string {
 			all := decode[struct{ Partitions []activity }](d.t, s.get("/v1/status")).Partitions
-			if slices.ContainsFunc(all, func(a activity) bool { return a.Topic == topic && a.isIdle(end) }) {
+			if slices.ContainsFunc(all, func(a activity) bool { return a.Topic == topic && a.isIdle(end, d.now()) }) {
 				return "idle"
 			}
 			return fmt.Sprintf("%+v", all)
