@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>delayscheduler</groupId>
   <artifactId>delay-scheduler-parent</artifactId>
-  <version>1.2.0</version>
+  <version>1.3.0</version>
   <packaging>pom</packaging>
 
   <modules>

@@ -26,12 +26,7 @@ type difference struct {
 var differences []difference
 
 // removedNames has the metrics and JSON fields of the last release that are gone on purpose, with the reason. A release empties it.
-var removedNames = map[string]string{
-	"delay_scheduler_completed_set_dropped_records_total": "no commit drops completions",
-	"commit_crowded": "no commit has a horizon for each target",
-	"why_replace":    "a reschedule never replaces its record",
-	"demand":         "only releases before 1.1.0 read it from the state topic",
-}
+var removedNames map[string]string
 
 var word = regexp.MustCompile(`\w+`)
 

@@ -56,7 +56,7 @@ func (d *deployment) openStore() *sql.DB {
 }
 
 // storeSchemas has the version of the store's schema that each release writes.
-var storeSchemas = map[string]int{"0.1.0": 2, "0.2.0": 4, "0.3.0": 4, "0.4.0": 4, "0.5.0": 4, "0.6.0": 4, "0.7.0": 4, "0.8.0": 4, "0.9.0": 4, "1.0.0": 4, "1.1.0": 4}
+var storeSchemas = map[string]int{"0.1.0": 2, "0.2.0": 4, "0.3.0": 4, "0.4.0": 4, "0.5.0": 4, "0.6.0": 4, "0.7.0": 4, "0.8.0": 4, "0.9.0": 4, "1.0.0": 4, "1.1.0": 4, "1.2.0": 4}
 
 func (d *deployment) requireStoreSchema(release version) {
 	d.t.Helper()

@@ -14,7 +14,7 @@
     <dependency>
       <groupId>delayscheduler</groupId>
       <artifactId>delay-scheduler-spring-boot4-starter</artifactId>
-      <version>1.2.0</version>
+      <version>1.3.0</version>
     </dependency>
   </dependencies>
 

@@ -18,7 +18,7 @@ import (
 )
 
 // Release is the version that this source will be released as. "make set-version" changes it.
-const Release = "1.2.0"
+const Release = "1.3.0"
 
 // Unknown is the version of a source tree that has no record of its commit.
 const Unknown = "dev"

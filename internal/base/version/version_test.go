@@ -19,8 +19,8 @@ func TestGitCommitIsConvertedToTagOrGoPseudoVersion(t *testing.T) {
 	for describe, want := range map[string]string{
 		"v1.2.3":                    "v1.2.3",
 		"v1.2.3-rc.1":               "v1.2.3-rc.1",
-		"v1.2.9-4-g66dd602":         "v1.2.10-0." + revision,
-		"v1.2.3-rc-1-4-g66dd602":    "v1.2.3-rc-1.0." + revision,
+		"v9.2.9-4-g66dd602":         "v9.2.10-0." + revision,
+		"v9.2.3-rc-1-4-g66dd602":    "v9.2.3-rc-1.0." + revision,
 		"v0.7.0":                    "v0.7.0",
 		"v0.7.0-4-g66dd602":         untagged,
 		"":                          untagged,
@@ -88,12 +88,12 @@ func TestVersionOfGitCheckoutComesFromTagAndCommit(t *testing.T) {
 	git("init")
 	git("commit", "--allow-empty", "-m", "first")
 	require.Regexp(t, `^v`+Release+`-0\.20261226013520-[0-9a-f]{12}$`, OfSource(t.Context(), dir))
-	git("tag", "v1.2.3")
-	require.Equal(t, "v1.2.3", OfSource(t.Context(), dir))
+	git("tag", "v9.2.3") // above Release, to which a lower pseudo-version is raised
+	require.Equal(t, "v9.2.3", OfSource(t.Context(), dir))
 	git("commit", "--allow-empty", "-m", "second")
 	git("tag", "deployed")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "new.go"), nil, 0o600))
-	require.Regexp(t, `^v1\.2\.4-0\.20261226013520-[0-9a-f]{12}\+dirty$`, OfSource(t.Context(), dir))
+	require.Regexp(t, `^v9\.2\.4-0\.20261226013520-[0-9a-f]{12}\+dirty$`, OfSource(t.Context(), dir))
 
 	copied := filepath.Join(dir, "third_party")
 	require.NoError(t, os.Mkdir(copied, 0o700))

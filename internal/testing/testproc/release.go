@@ -25,6 +25,7 @@ var Releases = []Release{
 	{"0.9.0", "c5004e6a14baa30ad3c7a3e714e06b4519f90e67"},
 	{"1.0.0", "feb1a071d8a1f759c9943bab03c56635c277c60d"},
 	{"1.1.0", "823c97bc6396df39c37271bb0f6b891a6e55f02e"},
+	{"1.2.0", "e7212fd483e355fbb744f32475bd18a0b10c2aaa"},
 }
 
 // Build extracts the release from the git history and builds its scheduler. It returns the source

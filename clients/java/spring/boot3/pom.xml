@@ -3,7 +3,7 @@
   <parent>
     <groupId>delayscheduler</groupId>
     <artifactId>delay-scheduler-parent</artifactId>
-    <version>1.2.0</version>
+    <version>1.3.0</version>
     <relativePath>../..</relativePath>
   </parent>
   <artifactId>delay-scheduler-spring-boot3-starter</artifactId>
