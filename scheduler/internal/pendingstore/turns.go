@@ -123,6 +123,8 @@ func (s *Store) TakeTurns(l *Lane, maxInFlight, held int, send func(l *Lane, n i
 		l.sorting = l.sorting || l.Waiting() == 0
 	}
 	if s.isContended(l, stuck, inFlight) {
+		// Its next turn sorts it. As a slow lane it could lose its payloads before, and other tenants would be found late.
+		l.sorting = l.sorting || !g.contended()
 		s.tenantsFor(l).contendedUntil = s.due.boot + contendedFor
 	}
 	if g == nil {
