@@ -258,13 +258,28 @@ func (p *Port) InFlight() int { return p.inFlight }
 
 // EachInFlight calls report with the offset of each entry that InFlight counts.
 func (p *Port) EachInFlight(report func(offset int64)) {
+	p.eachDelivery(func(s *delivery) { report(s.entry.Offset) })
+}
+
+// InFlightSince returns when the oldest of those entries was sent to its target, in epoch ms, or now if that is earlier.
+func (p *Port) InFlightSince(now int64) int64 {
+	since := now
+	p.eachDelivery(func(s *delivery) {
+		if s.sentAt != 0 {
+			since = min(since, s.sentAt)
+		}
+	})
+	return since
+}
+
+func (p *Port) eachDelivery(visit func(*delivery)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for s := p.deliveries.first; s != nil; s = s.next {
-		report(s.entry.Offset)
+		visit(s)
 	}
 	for _, s := range p.deliveries.results {
-		report(s.entry.Offset)
+		visit(s)
 	}
 }
 
@@ -390,6 +405,7 @@ func (b *builder) add(s *delivery) {
 	var out delay.Outgoing
 	switch {
 	case s.refusal == nil:
+		s.sentAt = b.now
 		out = m.Forward(s.port.rules, o, target, &b.space)
 		out.Placement = m.Place(b.partitioner, target)
 	case s.pointer:
@@ -405,11 +421,12 @@ func (b *builder) add(s *delivery) {
 // delivery is one attempt to send a record, and the Tag that the producer returns with its Ack. It is
 // never reused, so a duplicate or late Ack cannot complete another record.
 type delivery struct {
-	entry bucket.Entry
-	port  *Port
-	lane  *sharedLane
-	bytes int64 // in-flight capacity that the record uses
-	epoch uint32
+	entry  bucket.Entry
+	port   *Port
+	lane   *sharedLane
+	bytes  int64 // in-flight capacity that the record uses
+	sentAt int64 // epoch ms; 0: it is a dead letter
+	epoch  uint32
 	// second is when the record was sent, in seconds of boot time. It is the constant unsealed while the
 	// record waits for a transaction.
 	second  int32

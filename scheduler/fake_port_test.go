@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -53,11 +54,11 @@ func newFakeOut(c *fakeClock) *fakeOut {
 }
 
 // Open implements Outlet.
-func (o *fakeOut) Open(string, int32, *delay.Rules) Port {
+func (o *fakeOut) Open(topic string, partition int32, _ *delay.Rules) Port {
 	if o.opening != nil {
 		o.opening()
 	}
-	p := &fakePort{out: o, ready: make(chan struct{}, 1), flying: map[int64]bucket.Entry{}, opened: o.clock.wall()}
+	p := &fakePort{topic: topic, partition: partition, out: o, ready: make(chan struct{}, 1), flying: map[int64]bucket.Entry{}, sentAt: map[int64]int64{}, opened: o.clock.wall()}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ports = append(o.ports, p)
@@ -90,11 +91,14 @@ type fakePort struct {
 	ready  chan struct{}
 	mu     sync.Mutex
 	flying map[int64]bucket.Entry
+	sentAt map[int64]int64 // by offset, in epoch ms; only the loop uses it
 	ended  []result
 	lease  time.Duration
 	shut   bool // true between Withdraw and Resume
 
-	opened time.Time
+	topic     string
+	partition int32
+	opened    time.Time
 
 	returning int // returned records that are not drained
 
@@ -143,6 +147,12 @@ func (p *fakePort) EachInFlight(report func(int64)) {
 	for _, r := range p.ended {
 		report(r.e.Offset)
 	}
+}
+
+// InFlightSince implements Port.
+func (p *fakePort) InFlightSince(now int64) int64 {
+	p.EachInFlight(func(offset int64) { now = min(now, cmp.Or(p.sentAt[offset], now)) })
+	return now
 }
 
 // Parked implements Port. The fake tells that a target refuses records only when it is offered some.
@@ -218,6 +228,9 @@ func (p *fakePort) take(target string, entries []bucket.Entry, o delay.Outcome) 
 	}
 	for _, e := range entries {
 		p.flying[e.Offset] = e
+		if outcome == delay.Sent {
+			p.sentAt[e.Offset] = p.out.clock.wall().UnixMilli()
+		}
 	}
 	if !p.out.silent {
 		flying := p.flying
@@ -294,6 +307,7 @@ func (p *fakePort) Drain(f func(bucket.Entry, delay.Outcome)) {
 	}
 	p.mu.Unlock()
 	for _, r := range ended {
+		delete(p.sentAt, r.e.Offset)
 		f(r.e, r.o)
 	}
 }

@@ -24,6 +24,7 @@ type metrics struct {
 	commitErrors, metadataRefused, rebalances         prometheus.Counter
 	evicted, refetched, gone, passes                  prometheus.Counter
 	swapped, skippedBackoffs, misspelt                prometheus.Counter
+	leftOut, incomplete                               prometheus.Counter
 	rebuild                                           prometheus.Histogram
 	retries, snoozes, givenUp                         *prometheus.CounterVec
 	cancelled, unmatched, lateCancels, collisions     *prometheus.CounterVec
@@ -57,6 +58,8 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 		carryErrors:     byTopic("carry_errors_total", "Batches of copies that could not be written in full."),
 		inDoubt:         counter("in_doubt_records_total", "Sends that were unanswered when their partition was released; they may be sent again."),
 		skipped:         counter("skipped_as_done_records_total", "Records skipped as already completed when a partition was rebuilt."),
+		leftOut:         counter("left_out_records_total", "Records that were not sent again after a crash, because their target has them."),
+		incomplete:      counter("incomplete_searches_total", "Searches of a target after a crash that failed or ended too late; records may be repeated."),
 		lost:            counter("lost_offsets_total", "Offsets deleted from a source before they were read."),
 		truncated:       counter("truncated_logs_total", "Truncations of a source log below what was read of it."),
 		future:          counter("future_timestamp_records_total", "Records whose producer timestamp is ahead of our clock by more than clock.max_skew."),
@@ -87,7 +90,7 @@ func newMetrics(s *Scheduler, reg prometheus.Registerer) *metrics {
 	}
 	m.series.vectors = append(m.carryCounters(), m.retries, m.snoozes, m.givenUp, m.cancelled, m.unmatched, m.lateCancels, m.collisions)
 	if reg != nil {
-		reg.MustRegister(m.inDoubt, m.skipped, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls,
+		reg.MustRegister(m.inDoubt, m.skipped, m.leftOut, m.incomplete, m.lost, m.truncated, m.future, m.swapped, m.misspelt, m.skippedBackoffs, m.stalls,
 			m.commitErrors, m.metadataRefused, m.rebalances, m.evicted, m.refetched, m.gone, m.passes, m.rebuild, m.retries, m.givenUp,
 			m.snoozes, m.cancelled, m.unmatched, m.lateCancels, m.collisions, m.carried, m.copiesRejected, m.carryErrors, newGauges(s))
 	}

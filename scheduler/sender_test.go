@@ -66,7 +66,7 @@ func TestSenderObeysRateAndInFlightLimitsAndRefundsUnusedRate(t *testing.T) {
 			store.Pop(2000)
 			s := newSender(sc, port, newBarrier(sc, nil), newCommitter(sc, Options{}, nil), Parts{})
 
-			s.send(store, tt.limits, 2000, time.Second)
+			s.send(store, tt.limits, instant{ms: 2000, boot: time.Second})
 			require.Len(t, port.taken, tt.want)
 			require.Equal(t, tt.quota-tt.want, q.left)
 			require.Equal(t, map[string]int{"a": 300 - tt.want}, store.Stats().KeptBack)

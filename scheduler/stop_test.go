@@ -122,7 +122,8 @@ func TestCommitsContinueDuringStop(t *testing.T) {
 		delete(w.out.slow, "b")
 		before, after := w.restarted()
 		require.Equal(t, 101, before)
-		require.Equal(t, 102, after, "only b's was not known to be done")
+		require.Equal(t, 101, after)
+		require.Equal(t, 1, w.valueOf(w.s.metrics.leftOut), "only b's was not known to be done")
 	})
 }
 

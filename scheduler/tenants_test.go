@@ -104,7 +104,7 @@ func TestNewcomersGetAtMostHalfOfTheTurns(t *testing.T) {
 
 func TestBusyTenantsGetEqualTurnsWhateverTheirBacklogs(t *testing.T) {
 	withTenants(t, 300, func(t *testing.T, w *harness, _ *fakeTenants) {
-		w.start()
+		w.start() // Its first commit is due with the burst, whose first turn waits for it.
 		w.topic.addFor("large", 8000, 100, time.Second)
 		w.topic.addFor("small", 1200, 100, time.Second)
 		for range 1200 {

@@ -230,7 +230,7 @@ func (m *journalModel) tryCommit(j *Journal) {
 
 // makeSpace commits what the progress topic has, or begins to write the completed offsets there.
 func (m *journalModel) makeSpace(j *Journal) {
-	if enc, ok := j.Checkpoint(m.limit, m.now); ok {
+	if enc, ok := j.Checkpoint(m.limit-PeriodsLength, m.limit, m.now); ok {
 		require.GreaterOrEqual(m.t, len(m.atCall), len(m.saved), "the checkpoint is older than the last commit")
 		m.commit, m.saved = enc, m.atCall
 	} else if w := j.WriteNow(m.limit, m.now); w != nil {

@@ -181,6 +181,7 @@ func (p *parts) describe(r *status.Report) {
 		}
 	}
 	r.Retries = p.scheduler.RecentRetries()
+	r.Repeats = p.scheduler.RepeatRisks()
 	r.Intake = p.scheduler.RecentIntake()
 	r.Misspellings = p.scheduler.Misspellings()
 	r.Cache = p.scheduler.CacheProblems()

@@ -122,15 +122,7 @@ func (a *Admin) atCoordinator(ctx context.Context, group string, request connect
 func (a *Admin) atLeaders(ctx context.Context, m *connection.Metadata, partitions []connection.TopicPartition,
 	use func(context.Context, *connection.Conn, []connection.TopicPartition) error, failed func(connection.TopicPartition, error),
 ) {
-	byLeader := map[string][]connection.TopicPartition{}
-	for _, p := range partitions {
-		if addr, err := m.Leader(p); err != nil {
-			failed(p, err)
-		} else {
-			byLeader[addr] = append(byLeader[addr], p)
-		}
-	}
-	for addr, led := range byLeader {
+	for addr, led := range byLeader(m, partitions, failed) {
 		err := a.handle.Borrow(ctx, addr, connection.RequestTimeout, func(ctx context.Context, c *connection.Conn) error { return use(ctx, c, led) })
 		if err == nil {
 			continue
@@ -139,6 +131,19 @@ func (a *Admin) atLeaders(ctx context.Context, m *connection.Metadata, partition
 			failed(p, err)
 		}
 	}
+}
+
+// byLeader groups partitions by the address of their leader, and calls failed for those that have none.
+func byLeader(m *connection.Metadata, partitions []connection.TopicPartition, failed func(connection.TopicPartition, error)) map[string][]connection.TopicPartition {
+	led := map[string][]connection.TopicPartition{}
+	for _, p := range partitions {
+		if addr, err := m.Leader(p); err != nil {
+			failed(p, err)
+		} else {
+			led[addr] = append(led[addr], p)
+		}
+	}
+	return led
 }
 
 // partitionsOf lists the partitions of a topic.

@@ -71,11 +71,20 @@ type laneName struct {
 	DLQ    bool // the lane's records go to the DLQ, which may also be another lane's ordinary target
 	// Part is the failing target partition that this lane is for. It is zero for the target's main lane, which serves all other
 	// partitions.
-	Part     delay.Part
-	released bool         // an operator has released these held records; commits track them separately
-	expired  bool         // this DLQ lane is for valid records that cannot be sent before their deadline
-	aside    bool         // the lane has named records that the target's other records may pass; see Store.SetNamedAside
-	tenant   *tenantQueue // the lane is that tenant's; see Store.SortByTenant
+	Part       delay.Part
+	released   bool         // an operator has released these held records; commits track them separately
+	expired    bool         // this DLQ lane is for valid records that are due after their deadline
+	expiredFor string       // this DLQ lane is for records that have expired while they waited for that target
+	aside      bool         // the lane has named records that the target's other records may pass; see Store.SetNamedAside
+	tenant     *tenantQueue // the lane is that tenant's; see Store.SortByTenant
+}
+
+// MeantFor returns the target to which the lane's records could be sent until now, or "" if they were refused when they were read.
+func (n laneName) MeantFor() string {
+	if n.DLQ {
+		return n.expiredFor
+	}
+	return n.Target
 }
 
 // homeName returns the name of the lane that the records of this one come from, or its own.

@@ -44,6 +44,7 @@ type memory struct {
 	prepaid   int64 // charged for payloads that are about to be added (Store.Prepay)
 	batch     int64 // charged for a fetched batch while the reader waits (Store.ReserveBatch)
 	headroom  int64 // charged but unused while a backlog is read and sent (Store.KeepHeadroom)
+	found     int64 // charged for the ids that a search of the targets has found (Store.ChargeFound)
 	average   int64 // moving average of a record's cost
 	oversized int64 // offset of the one record that may exceed the budget by any amount
 	full      bool  // the index may not grow
@@ -769,6 +770,17 @@ func (s *Store) ReserveBatch(n int) bool {
 	}
 	s.mem.batch += bytes
 	return true
+}
+
+// ChargeFound sets the memory of the ids that a search of the targets has found. It is not index, which would stop the reader.
+func (s *Store) ChargeFound(bytes int64) {
+	grown := bytes - s.mem.found
+	s.mem.found = bytes
+	if grown < 0 {
+		s.mem.refund(-grown)
+	} else if grown > 0 && !s.evictor.allocate(grown, s.now) {
+		s.mem.account.Force(grown)
+	}
 }
 
 // ReleaseBatch undoes ReserveBatch.

@@ -109,9 +109,9 @@ func (s *Store) Restore(w bucket.Wanted, rec *delay.Record, req *delay.Request, 
 	switch {
 	case l != nil && l.expired && ref == nil && req.Expires > 0:
 		ref = req.Expired()
-	case l == nil, l.expired, l.DLQ != (ref != nil),
-		l.DLQ && w.Due != 0 && w.Due != rec.Timestamp,
-		!l.DLQ && (l.Target != req.Target || w.Due != req.Due):
+	case l == nil, l.expired, (l.MeantFor() == "") != (ref != nil),
+		ref != nil && w.Due != 0 && w.Due != rec.Timestamp,
+		ref == nil && (l.MeantFor() != req.Target || w.Due != req.Due):
 		if !awaited && w.Due <= s.popped { // The other pass may have restored the record, which may have changed its lane since.
 			return Skipped
 		}

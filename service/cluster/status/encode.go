@@ -70,6 +70,8 @@ func bodyOf(r *Report, shrink int) *body {
 	if r.DeadLetters != nil {
 		b.DeadLetters = new(*r.DeadLetters)
 	}
+	b.Repeats = r.Repeats
+	b.Repeats.Incomplete = slices.Clone(r.Repeats.Incomplete)
 	b.addTroubles(r.Troubles, max(maxSameTroubles>>shrink, 1))
 	b.addPartitions(first(b, "partitions", r.Partitions, maxPartitions>>max(shrink-partitionsShrinkAt, 0)))
 	b.addForecast(r.Forecast, maxTargets>>shrink)

@@ -68,6 +68,7 @@ type body struct {
 	Outages      []monitor.Outage      `json:"outages,omitempty"`
 	Limited      map[string]int        `json:"limited,omitempty"`
 	Tenants      *TenantReport         `json:"tenants,omitempty"`
+	Repeats      figures.RepeatRisks   `json:"repeats,omitzero"`
 	Pauses       map[string]pauseBody  `json:"pauses,omitempty"`
 	Retries      []figures.Retries     `json:"retries,omitempty"`
 	Misspellings []figures.Misspelling `json:"misspellings,omitempty"`
@@ -186,6 +187,9 @@ func (b *body) cleanText() {
 	texts := []*string{&b.NotReady, &b.Lowered, &b.Cache.Failure, &b.Cache.Shortage}
 	if d := b.DeadLetters; d != nil {
 		texts = append(texts, &d.Err, &d.Behind)
+	}
+	for i := range b.Repeats.Incomplete {
+		texts = append(texts, &b.Repeats.Incomplete[i])
 	}
 	for i := range b.Troubles {
 		t := &b.Troubles[i]

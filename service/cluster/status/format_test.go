@@ -58,6 +58,7 @@ func fullReport() *Report {
 		}},
 		Cache:    figures.CacheProblems{Failure: "read-only", Shortage: "full"},
 		Forecast: f, Recent: period(time.Minute, 10, 2), Total: period(time.Hour, 99, 4),
+		Repeats: figures.RepeatRisks{Incomplete: []string{"a: denied"}, FullCommits: 1},
 		Lanes:   []forward.LaneStatus{{Target: "a", State: "parked", Since: at, Error: "missing", LastError: "missing", LastErrorAt: &at}},
 		Outages: []monitor.Outage{{Target: "a", Out: true, Since: &at, Share: 0.9, Waiting: 1}},
 		Limited: map[string]int{"b": 1}, Pauses: state.Pauses{"b": {Since: at, By: "x", Reason: "y", Redelivery: true, Except: []string{"b-eu"}}},

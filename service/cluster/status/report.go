@@ -55,6 +55,7 @@ type Report struct {
 	Outages       []monitor.Outage
 	Limited       map[string]int // by target, the due records that wait for a pause or a rate limit
 	Tenants       *TenantReport  // nil if the process does not tell tenants apart
+	Repeats       figures.RepeatRisks
 	Pauses        state.Pauses
 	Retries       []figures.Retries
 	Misspellings  []figures.Misspelling
