@@ -4,7 +4,6 @@ package compat
 
 import (
 	"errors"
-	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
 )
 
@@ -24,7 +22,7 @@ func (d *deployment) interruptReplay(v version, n int, refuseCommits func() (und
 	s := d.start(v, "dlq", "run")
 	s.awaitIncidents(n)
 	undo := refuseCommits()
-	p := testproc.Run(d.t, exec.Command(v.binary, "dlq", "replay", d.name+"-dlq", "--yes", "-c", d.config))
+	p := testproc.Run(d.t, d.command(v, "dlq", "replay", d.name+"-dlq", "--yes", "-c", d.config))
 	require.Eventually(d.t, func() bool { return d.endOf(d.name) > 0 }, timeout, timeout/1000)
 	p.Kill()
 	undo()
@@ -34,33 +32,27 @@ func (d *deployment) interruptReplay(v version, n int, refuseCommits func() (und
 	return id
 }
 
-// The release's transaction has its records, and cannot get its offsets.
+// The transaction has its records, and cannot get its offsets. Release 1.1.0 uses one in both delivery modes.
 func TestReplayResumesAfterAReleaseLeftItsTransactionOpen(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) {
-		const n = 200
-		b := testkafka.Fake(t)
-		d := deployOn(t, b, 2, "")
-		want := d.deadLetters("Timeout", n)
-		id := d.interruptReplay(release, n, func() func() {
-			return b.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.CoordinatorLoadInProgress, Count: -1}).Remove
+	eachRelease(t, since("1.1.0"), func(t *testing.T, release version) {
+		d := release.deployFake(t, 2, "")
+		if release.since("1.2.0") {
+			d = d.exactlyOnce()
+		}
+		d.resumeInterrupted(release, current, func() func() {
+			return d.fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.CoordinatorLoadInProgress, Count: -1}).Remove
 		})
-
-		done := decode[replay](t, d.cli(current, "dlq", "replay", "--resume", id, "--yes", "-o", "json"))
-
-		require.Equal(t, replay{ID: id, State: "done", Selected: n, Sent: n}, done)
-		d.requireDelivered(d.name, want)
 	})
 }
 
-func TestReleaseRefusesToResumeAnInterruptedBatch(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) {
-		const n = 200
-		b := testkafka.Fake(t)
-		d := deployOn(t, b, 2, "")
-		want := d.deadLetters("Timeout", n)
-		id := d.interruptReplay(current, n, func() (undo func()) {
+// Without a transaction, only the commit before a batch says where to look for its records.
+func TestInterruptedBatchResumesAfterUpgradeAndRollback(t *testing.T) {
+	eachMove(t, since("1.2.0"), func(t *testing.T, from, to version) {
+		d := from.deployFake(t, 2, "")
+		d.resumeInterrupted(from, to, func() (undo func()) {
 			var refusing atomic.Bool
 			refusing.Store(true)
+			b := d.fake()
 			b.ControlKey(kmsg.OffsetCommit.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 				b.KeepControl()
 				req := r.(*kmsg.OffsetCommitRequest)
@@ -71,17 +63,21 @@ func TestReleaseRefusesToResumeAnInterruptedBatch(t *testing.T) {
 			})
 			return func() { refusing.Store(false) }
 		})
-		written := d.endOf(d.name)
-
-		_, err := output("", release.binary, "dlq", "replay", "--resume", id, "--yes", "-c", d.config)
-		require.ErrorContains(t, err, "needs-1.2.0")
-		_, err = output("", current.binary, "dlq", "replay", d.name+"-dlq", "--yes", "-c", d.config)
-		require.ErrorContains(t, err, "--resume "+id)
-		require.Equal(t, written, d.endOf(d.name))
-
-		done := decode[replay](t, d.cli(current, "dlq", "replay", "--resume", id, "--yes", "-o", "json"))
-		require.Equal(t, replay{ID: id, State: "done", Selected: n, Sent: n}, done)
-		d.requireDelivered(d.name, want)
-		require.Subset(t, d.answer(release, "dlq", "replays", "show", id), []string{".sent = 200"})
 	})
+}
+
+// resumeInterrupted requires that one version finishes the other's interrupted replay, and repeats nothing.
+func (d *deployment) resumeInterrupted(from, to version, refuseCommits func() (undo func())) {
+	const n = 200
+	var want []string
+	var id string
+	d.stored(from, func() {
+		want = d.deadLetters("Timeout", n)
+		id = d.interruptReplay(from, n, refuseCommits)
+	}, &want, &id)
+
+	done := decode[replay](d.t, d.cli(to, "dlq", "replay", "--resume", id, "--yes", "-o", "json"))
+
+	require.Equal(d.t, replay{ID: id, State: "done", Selected: n, Sent: n}, done)
+	d.requireDelivered(d.name, want)
 }

@@ -69,31 +69,35 @@ func TestReplayStaysInDoubtAfterUpgradeAndRollback(t *testing.T) {
 	})
 }
 
-// Only a store that the current version made knows its birth, and it keeps that through a rollback.
+// A store from before 1.2.0 does not know its birth, so it refuses no dead letter as older than itself.
 func TestStoreKeepsItsBirthAfterUpgradeAndRollback(t *testing.T) {
-	eachMove(t, lastRelease, func(t *testing.T, from, to version) {
+	eachMove(t, since("1.1.0"), func(t *testing.T, from, to version) {
 		t.Run("sqlite", func(t *testing.T) { replayOldDeadLetters(t, from, to, "") })
 		t.Run("postgres", func(t *testing.T) { replayOldDeadLetters(t, from, to, testpostgres.Need(t)) })
 	})
 }
 
 func replayOldDeadLetters(t *testing.T, creator, other version, postgres string) {
-	d := deploy(t, 1, "store: "+strconv.Quote(postgres))
-	died := strconv.FormatInt(time.Now().AddDate(0, -1, 0).UnixMilli(), 10)
-	want := d.produce(d.record("-dlq", 0, "old", "original-topic", d.name, "dlq-reason", "NON_RETRYABLE", "dlq-time", died))
-	for _, v := range []version{creator, other} {
+	d := creator.deploy(t, 1, "").withStore(postgres)
+	open := func(v version) {
 		s := d.start(v, "dlq", "run")
 		s.awaitIncidents(1)
 		s.stop()
 	}
+	d.stored(creator, func() {
+		died := strconv.FormatInt(time.Now().AddDate(0, -1, 0).UnixMilli(), 10)
+		d.produce(d.record("-dlq", 0, "old", "original-topic", d.name, "dlq-reason", "NON_RETRYABLE", "dlq-time", died))
+		open(creator)
+	})
+	open(other)
 
-	_, err := output("", current.binary, "dlq", "replay", d.name+"-dlq", "--yes", "-c", d.config)
-	if creator.name == current.name {
+	_, err := d.try(other, "dlq", "replay", d.name+"-dlq", "--yes")
+	if creator.since("1.2.0") {
 		require.ErrorContains(t, err, "the incident store was created at")
-		id := decode[[]replay](t, d.cli(other, "dlq", "replays", "-o", "json"))[0].ID
-		d.cli(other, "dlq", "replay", "--resume", id, "--again", "--yes")
+		id := decode[[]replay](t, d.cli(creator.orCurrent(), "dlq", "replays", "-o", "json"))[0].ID
+		d.cli(creator.orCurrent(), "dlq", "replay", "--resume", id, "--again", "--yes")
 	} else {
 		require.NoError(t, err)
 	}
-	d.requireDelivered(d.name, want)
+	d.requireDelivered(d.name, []string{"old"})
 }

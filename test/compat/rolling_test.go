@@ -22,11 +22,6 @@ func TestUpgradeFromLastReleaseDeliversEachRecordOnce(t *testing.T) {
 	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(release, current) })
 }
 
-// The members of the release keep progress.enabled: false until they are replaced.
-func TestUpgradeWithoutProgressTopicDeliversEachRecordOnce(t *testing.T) {
-	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(release.predicting(), current) })
-}
-
 func TestRollbackToLastReleaseDeliversEachRecordOnce(t *testing.T) {
 	eachDelivery(t, lastRelease, rolledPartitions, func(_ *testing.T, d *deployment, release version) { d.roll(current, release) })
 }
@@ -46,25 +41,18 @@ func (d *deployment) roll(from, to version) {
 	want, backlog := d.scatter(paused, paused, paused)
 	members := []*server{d.start(from, "run"), d.start(from, "run"), d.start(from, "run")}
 	d.requireDelivered(d.name, want)
-	if from.keepsExactProgress() {
-		d.awaitRecords(3)
-	}
+	d.awaitRecords(3)
 	d.requireEveryTick(ticks)
 
-	stopLoad := d.load(rolledPartitions)
-	awaitWork := func(n int) {
-		d.awaitMembers(d.name, n)
-		delivered := d.endOf(d.name)
-		await(t, "more records are delivered", true, func() bool { return d.endOf(d.name) > delivered+200 })
-	}
-	awaitWork(len(members))
+	stopLoad := d.load("load", rolledPartitions)
+	d.awaitWork(len(members))
 	for i, old := range members {
 		old.requireMetadataAccepted()
 		old.stop()
-		awaitWork(len(members) - 1)
+		d.awaitWork(len(members) - 1)
 		members[i] = d.start(to, "run")
 		await(t, "the new member has a delay partition", true, func() bool { return members[i].pending() > 0 })
-		awaitWork(len(members))
+		d.awaitWork(len(members))
 	}
 	want = append(want, stopLoad()...)
 	d.requireDelivered(d.name, want)
@@ -89,8 +77,16 @@ func (d *deployment) roll(from, to version) {
 	d.requireDelivered(d.name+"-dlq", nil)
 }
 
+// awaitWork waits until the group has so many members, and they deliver.
+func (d *deployment) awaitWork(members int) {
+	d.t.Helper()
+	d.awaitMembers(d.name, members)
+	delivered := d.endOf(d.name)
+	await(d.t, "more records are delivered", true, func() bool { return d.endOf(d.name) > delivered+200 })
+}
+
 // load writes 200 records a second with delays of up to 2 s, until stop is called. stop returns their values.
-func (d *deployment) load(partitions int) (stop func() []string) {
+func (d *deployment) load(name string, partitions int) (stop func() []string) {
 	client := testkafka.Client(d.t, d.broker, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	ctx, cancel := context.WithCancel(d.t.Context())
 	var written []string
@@ -101,7 +97,7 @@ func (d *deployment) load(partitions int) (stop func() []string) {
 		for err == nil && wait.Sleep(ctx, 50*time.Millisecond) {
 			var records []*kgo.Record
 			for i := len(written); len(records) < 10; i++ {
-				records = append(records, d.delayed(i%partitions, fmt.Sprint("load-", i), time.Duration(i*37%2000)*time.Millisecond))
+				records = append(records, d.delayed(i%partitions, fmt.Sprint(name, "-", i), time.Duration(i*37%2000)*time.Millisecond))
 			}
 			err = client.ProduceSync(d.t.Context(), records...).FirstErr()
 			written = append(written, values(records)...)

@@ -11,27 +11,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Release 1.1.0 finds the sources' checkpoints beside those of the schedules, which it neither uses nor withdraws.
+// Release 1.2.0 allowed a rollback to 1.1.0, which neither uses nor withdraws the checkpoints of the schedules.
 func TestScheduleCheckpointThatARollbackLeftBehindRepeatsNoRun(t *testing.T) {
 	eachRelease(t, only("1.1.0"), func(t *testing.T, release version) {
-		d := deploy(t, 1, "").withSchedules()
-		ticks := d.setTick(current, "all")
-		s := d.start(current, "run")
-		d.requireEveryTick(ticks)
-		s.stop()
+		d := release.deploy(t, 1, "").withSchedules()
+		var ticks string
+		d.stored(release, func() {
+			ticks = d.setTick(release, "all")
+			for _, v := range []version{otherRelease(t, "1.2.0"), release} {
+				s := d.start(v, "run")
+				d.requireEveryTick(ticks)
+				s.stop()
+			}
+		}, &ticks)
 		d.awaitStored("progress", `^dsc1\{"group":"[^"]+-schedules".*"metadata":"scc1 [\w-]{22} \[\d+\] sch1\{`)
-
-		s = d.start(release, "run")
-		d.requireEveryTick(ticks)
-		require.NotContains(t, s.degraded(), "progress")
-		s.stop()
 		written := time.UnixMilli(int64(d.scheduleCommit()["time"].(float64)))
 		d.deleteGroup(d.name + "-schedules")
-		await(t, "a run is missed", true, func() bool { return time.Since(written) > time.Second })
+		await(t, "a run is missed", true, func() bool { return d.now().Sub(written) > time.Second })
 
-		s = d.start(current, "run")
+		s := d.start(current, "run")
 		s.awaitGap()
-		until := time.Now().Add(2 * time.Second).UnixMilli()
+		until := d.now().Add(2 * time.Second).UnixMilli()
 		seen := map[int64]bool{}
 		d.awaitRecord(ticks, "a new run", func(r *kgo.Record) bool {
 			at, err := strconv.ParseInt(header(r, "schedule-time"), 10, 64)
@@ -40,11 +40,6 @@ func TestScheduleCheckpointThatARollbackLeftBehindRepeatsNoRun(t *testing.T) {
 			seen[at] = true
 			return at > until
 		})
-		s.stop()
-
-		d.deleteGroup(d.name)
-		s = d.start(release, "run")
-		s.awaitHold(true) // Only the source's checkpoint says that this young log has had deliveries.
 		s.stop()
 	})
 }

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestFilesMarkReachesNoRunAndItsLossDeletesNothing(t *testing.T) {
-	eachRelease(t, lastRelease, func(t *testing.T, release version) {
-		d := deploy(t, 1, "").withSchedules()
+// Release 1.1.0 does not note which file a schedule is from, so no prune deletes what it wrote.
+func TestFilesMarkSurvivesUpgradeAndRollback(t *testing.T) {
+	eachMove(t, since("1.1.0"), func(t *testing.T, from, to version) {
+		d := from.deploy(t, 1, "").withSchedules()
 		path := filepath.Join(t.TempDir(), "jobs.yaml")
 		apply := func(v version, names ...string) string {
 			var jobs []string
@@ -24,20 +24,17 @@ func TestFilesMarkReachesNoRunAndItsLossDeletesNothing(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, []byte("schedules: ["+strings.Join(jobs, ", ")+"]"), 0o600))
 			return d.cli(v, "schedules", "apply", "-f", path, "--prune", "--yes")
 		}
-		apply(release, "kept", "paused", "gone", "earlier")
-		require.Contains(t, apply(current, "kept", "paused", "gone"), "3 changes")
-		require.Contains(t, apply(current, "kept", "paused", "gone"), "0 changes")
+		d.stored(from, func() {
+			apply(from, "kept", "paused", "gone")
+			d.cli(from, "schedules", "pause", "paused", "--yes")
+		})
 
-		s := d.start(release, "run")
-		run := d.awaitRecord(d.name, "a run", func(r *kgo.Record) bool { return string(r.Key) == "kept" })
-		s.stop()
-		for _, h := range run.Headers {
-			require.NotContains(t, string(h.Value), "jobs.yaml")
+		plan := apply(to, "kept")
+		if from.since("1.2.0") {
+			require.Equal(t, map[string]string{"kept": "active"}, d.scheduleStates(to), plan)
+		} else {
+			require.Contains(t, plan, "marked nothing: gone, paused")
+			require.Len(t, d.scheduleStates(to), 3)
 		}
-
-		d.cli(release, "schedules", "pause", "paused", "--yes")
-		plan := apply(current, "kept")
-		require.Contains(t, plan, "delete gone")
-		require.Contains(t, plan, "marked nothing: earlier, paused")
 	})
 }

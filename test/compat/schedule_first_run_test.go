@@ -12,11 +12,11 @@ import (
 
 func TestFirstRunThatReleaseSkippedIsNotShownAsLastRun(t *testing.T) {
 	eachRelease(t, only("1.1.0"), func(t *testing.T, release version) {
-		d := deploy(t, 1, "").exactlyOnce().withSchedules()
-		ticks := d.setTick(release, "all")
+		d := release.deploy(t, 1, "").exactlyOnce().withSchedules()
+		var ticks string
 		join := func(name string, ago time.Duration) {
 			d.produce(d.record("-schedule", 0, name, "target-topic", d.name, "schedule-every", "720h",
-				"schedule-start", strconv.FormatInt(time.Now().Add(-ago).UnixMilli(), 10)))
+				"schedule-start", strconv.FormatInt(d.now().Add(-ago).UnixMilli(), 10)))
 			d.requireEveryTick(ticks)
 		}
 		lastRuns := func() map[string]string {
@@ -39,24 +39,20 @@ func TestFirstRunThatReleaseSkippedIsNotShownAsLastRun(t *testing.T) {
 			return all
 		}
 
-		s := d.start(release, "run")
-		d.requireEveryTick(ticks)
-		join("prompt", time.Second)
-		join("skipped", 5*time.Minute)
-		s.stop()
+		d.stored(release, func() {
+			ticks = d.setTick(release, "all")
+			s := d.start(release, "run")
+			d.requireEveryTick(ticks)
+			join("prompt", time.Second)
+			join("skipped", 5*time.Minute)
+			s.stop()
+		}, &ticks)
 		require.Equal(t, map[string]string{"prompt": "ran", "skipped": "unknown"}, lastRuns())
 
-		s = d.start(current, "run")
+		s := d.start(current, "run")
 		join("late", 5*time.Minute)
 		d.requireDelivered(d.name, []string{"prompt", "late"})
 		s.stop()
 		require.Equal(t, map[string]string{"prompt": "ran", "skipped": "unknown", "late": "ran"}, lastRuns())
-
-		// The release continues from that commit, and drops what it does not know.
-		s = d.start(release, "run")
-		d.requireEveryTick(ticks)
-		s.stop()
-		d.requireDelivered(d.name, []string{"prompt", "late"})
-		require.Equal(t, map[string]string{"prompt": "ran", "skipped": "unknown", "late": "unknown"}, lastRuns())
 	})
 }

@@ -51,7 +51,7 @@ func (d dev) startWithClock(v version, flags ...string) *server {
 }
 
 // newSettings matches what a rollback removes from a file.
-var newSettings = regexp.MustCompile(`(?m)^ +tenant_header: .*\n`)
+var newSettings = regexp.MustCompile(`(?m)^ +partitioner: auto\n`)
 
 // shareFile makes the file that dev has written readable for a release's commands.
 func (d dev) shareFile() {
