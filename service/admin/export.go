@@ -287,6 +287,9 @@ func (e *exporter) noteOmissions() {
 			e.list.Notef("no exported topic matches the source %s: add its topics with --topic or --ladder", pattern)
 		}
 	}
+	if slices.ContainsFunc(e.request.Targets, isWildcard) {
+		e.list.Notes = append(e.list.Notes, e.unreadTargets()...)
+	}
 	var others []string
 	for _, t := range slices.Concat(e.business, e.request.Targets, e.otherDeadLetters) {
 		named := t.Pattern == "literal" && t.Name != "*"

@@ -118,7 +118,8 @@ func TestACLsExpandSuffixWildcardToExistingTopics(t *testing.T) {
 	own := " " + c.ProgressTopic() + " literal"
 	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[9:13])
 	own = " " + c.StatusTopic() + " literal"
-	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[13:])
+	require.Equal(t, []string{"Read" + own, "Write" + own, "DescribeConfigs" + own, "Create" + own}, said[13:17])
+	require.Equal(t, []string{"Read a literal", "Read b- prefixed"}, said[17:])
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "run this again for new ones")
 

@@ -33,6 +33,9 @@ func newTopicsACLs() *cobra.Command {
 run. Without --topic they cover all configured sources and targets.allow. The cluster is contacted
 only to expand patterns that an ACL cannot express, such as *-delay. Nothing is changed.
 
+Targets get Write. Named targets and prefixes also get Read, so that a crash repeats nothing and
+forward.partitioner: auto sees the other producers' keys. Read is never granted on *.
+
 The ACLs follow the configuration: delivery: exactly-once adds a prefix of transactional ids and
 DescribeConfigs on the written topics. Sources need Write and DescribeConfigs unless carry is false.
 The progress topic needs Create only with group.create_topics. The status topic needs the same ACLs,

@@ -102,9 +102,11 @@ func TestExportGrantsEachACLOnlyToRolesThatNeedIt(t *testing.T) {
 		{"--checks=false", "Describe group *", "scheduler"},
 		{"--checks=false", "Describe cluster kafka-cluster", ""},
 		{"--other-groups=false", "Describe group *", ""},
-		{"", "Read topic orders", "scheduler? dlq operator application"},
-		{"--checks=false", "Read topic orders", "dlq operator application"},
-		{"--set targets.allow=mail-*", "Read topic mail-", "scheduler? dlq operator"},
+		{"--checks=false", "Read topic orders", "scheduler dlq operator application"},
+		{"--checks=false --set delivery=exactly-once", "Read topic orders", "scheduler dlq operator application"},
+		{"--set delivery=exactly-once --set forward.partitioner=crc32", "Read topic orders", "scheduler? dlq operator application"},
+		{"--set targets.allow=mail-*", "Read topic mail-", "scheduler dlq operator"},
+		{"--all-targets", "Read topic orders", "scheduler dlq operator application"},
 		{"--all-targets", "Read topic *", ""},
 		{"", "Write topic *", ""},
 		{"--set dead_letters.topics=*", "Read topic *", ""},
@@ -123,6 +125,16 @@ func TestExportGrantsEachACLOnlyToRolesThatNeedIt(t *testing.T) {
 	} {
 		require.Equal(t, who, exportList(t, withoutCarry, flags).who("Write topic orders-delay"), flags)
 	}
+}
+
+func TestWriteOnEveryTopicComesWithANoteInsteadOfRead(t *testing.T) {
+	t.Parallel()
+	const note = "Read is never granted on every topic, so grant it on each further target: without it, a crash repeats"
+	require.Contains(t, strings.Join(exportList(t, namedSources, "--all-targets").Notes, "\n"), note)
+	require.NotContains(t, strings.Join(exportList(t, namedSources, "").Notes, "\n"), note)
+	printed := testcli.RequireOK(t, topicsCommand(t, namedSources, "acls", "--principal User:a")).Stdout
+	require.Contains(t, printed, note)
+	require.NotContains(t, printed, "--operation Read --topic '*'")
 }
 
 func TestExportCoversSeveralBusinessTopics(t *testing.T) {

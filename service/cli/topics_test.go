@@ -138,10 +138,14 @@ kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:sched
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Write --topic __orders-scheduler-status --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation DescribeConfigs --topic __orders-scheduler-status --resource-pattern-type literal
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Create --topic __orders-scheduler-status --resource-pattern-type literal
+# targets are read, so that a crash repeats no record that its target shows
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders-billing-redelivery --resource-pattern-type literal
+# targets are read, so that a crash repeats no record that its target shows, and a record gets the partition that other producers give its key
+kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Read --topic orders --resource-pattern-type literal
 # other scheduler groups on the same sources are detected, so that no record is delivered twice
 kafka-acls.sh --bootstrap-server kafka-1:9092 --add --allow-principal User:scheduler --operation Describe --group '*' --resource-pattern-type literal
 `, r.Stdout)
-	require.Len(t, rules, 21)
+	require.Len(t, rules, 23)
 	require.Equal(t, "User:scheduler", rules[0].Principal)
 	require.Contains(t, r.Stdout, rules[5].Command)
 }

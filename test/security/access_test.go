@@ -120,11 +120,12 @@ func (l *least) arrivedEverywhere() {
 // stalls and `scheduler check` reports it.
 func printedAccess(t *testing.T, b *testkafka.Cluster) {
 	l, c := newLeast(t, b)
-	require.Len(t, l.granted, 14)
+	require.Len(t, l.granted, 16)
 	b.Grant(l.progressAccesses(user)...)
-	l.granted = slices.DeleteFunc(l.granted, func(a testkafka.Access) bool { // autoCarryAccess and progressAccess check these.
+	l.granted = slices.DeleteFunc(l.granted, func(a testkafka.Access) bool { // Other tests check these.
 		forCarry := (a.Topic == l.source() || a.Topic == l.name+"-retry") && a.Operation != kadm.OpRead
-		return forCarry || a.Topic == c.ProgressTopic()
+		readsTarget := slices.Contains(l.ends(), a.Topic) && a.Operation == kadm.OpRead
+		return forCarry || readsTarget || a.Topic == c.ProgressTopic()
 	})
 	require.Len(t, l.granted, 6)
 	b.Grant(l.granted...)

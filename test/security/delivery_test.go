@@ -92,7 +92,7 @@ func newCarrying(t *testing.T, b *testkafka.Cluster) (w *world, c *config.Config
 		printed = append(printed, access(t, r))
 	}
 	require.Subset(t, printed, w.accesses(user))
-	require.Len(t, printed, len(w.accesses(user))+6, "DescribeConfigs on the two written topics matters only while a broker fails")
+	require.Len(t, printed, len(w.accesses(user))+7, "Read on the target, and DescribeConfigs on the two written topics, are not needed here")
 	return w, c, printed
 }
 

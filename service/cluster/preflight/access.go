@@ -30,6 +30,7 @@ func (j *judge) access() {
 	for _, t := range j.Targets {
 		if t.Err == "" && !t.Missing {
 			j.right(t.Rights, "topic", t.Name, opWrite, "due records cannot be delivered")
+			j.targetRead(&t)
 		}
 	}
 	switch {
@@ -119,6 +120,10 @@ func (j *judge) wildcardTargets() {
 		j.add(IDAccess, Unknown, "redelivery topics", "a running scheduler does not verify WRITE in advance for "+listNames(unsearched), "run scheduler check after you add a consumer group")
 	}
 	if len(open) > 0 {
-		j.add(IDAccess, Unknown, "targets", fmt.Sprintf("cannot verify WRITE in advance for the topics that match %s", listNames(open)), "list targets by name where possible, and grant WRITE on them")
+		found := "cannot verify WRITE in advance for the topics that match " + listNames(open)
+		if without := j.Settings.Reads.Without(); without != "" {
+			found += "; nor READ, without which " + without
+		}
+		j.add(IDAccess, Unknown, "targets", found, "list targets by name where possible, and grant what scheduler topics acls prints")
 	}
 }

@@ -71,6 +71,7 @@ type Settings struct {
 	MemoryNeed     int64    // the most memory that the process uses with these settings, in bytes
 	ScheduleMemory int64    // the part of MemoryNeed that is for schedules at their limits
 	DLQMemory      int64    // the part that is for the DLQ service
+	Reads          TargetReads
 	// Listen is the setting http.listen. Unprotected describes the data that other machines can read there without a token.
 	Listen, Unprotected string
 	// Joined means that the process running the checks is a member of the group.

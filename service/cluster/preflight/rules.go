@@ -43,6 +43,8 @@ func TopicResource(pattern string) (Resource, bool) {
 type AccessRequest struct {
 	Group                         string
 	Sources, DeadLetters, Targets []Resource
+	// Reads adds Read on the Targets, except on *.
+	Reads TargetReads
 	// Old means that the brokers are older than 3.0, and so require the IdempotentWrite ACL.
 	Old bool
 	// Decisions is the consumer group whose commits store operators' decisions to send or drop records that may
@@ -88,7 +90,7 @@ type AccessRule struct {
 
 // The reasons for the ACLs of replays.
 const (
-	WhyReplayReads     = "an interrupted replay looks up what it has written"
+	WhyReplayReads     = "a replay reads its target for the partitioner, and to look up what it wrote before an interruption"
 	WhyReplayDescribes = "a replay reads its target's cleanup policy"
 	WhyReplayTransacts = "a replay uses transactions under exactly-once, and for a target that is compacted or unreadable"
 )
@@ -98,8 +100,12 @@ func Access(r AccessRequest) []AccessRule {
 	var rules []AccessRule
 	add := func(res Resource, operation, why string) { rules = append(rules, AccessRule{res, operation, why}) }
 	add(Resource{"group", r.Group, literal}, "Read", "membership and commits")
+	whySources := "delayed and failed records are read"
+	if r.Schedules != nil && r.Reads.Search {
+		whySources += ", and a crash repeats no run of a schedule that its source shows"
+	}
 	for _, s := range r.Sources {
-		add(s, "Read", "delayed and failed records are read")
+		add(s, "Read", whySources)
 	}
 	for _, t := range r.Targets {
 		add(t, "Write", "records that are due are written")
@@ -139,7 +145,7 @@ func Access(r AccessRequest) []AccessRule {
 		add(Resource{"transactional-id", r.Replays + ".", prefixed}, "Write", WhyReplayTransacts)
 		for _, t := range r.Targets {
 			add(t, "DescribeConfigs", WhyReplayDescribes)
-			if t.Name != "*" { // Reading every topic is too much to ask.
+			if t.Name != "*" && r.Reads.of(t.Name).why() == "" { // Otherwise addTargetReads decides.
 				add(t, "Read", WhyReplayReads)
 			}
 		}
@@ -174,7 +180,7 @@ func Access(r AccessRequest) []AccessRule {
 			add(Resource{"group", r.DecisionAuthors, literal}, "Read", "offsets accept and the console record who decided on held records")
 		}
 	}
-	rules = dropRedundant(rules)
+	rules = r.addTargetReads(dropRedundant(rules))
 	if r.OtherGroups {
 		// Add these broad ACLs after dropRedundant, which would otherwise remove the narrower ACLs that
 		// they cover. The list is then still complete if an administrator leaves out the broad ones.
