@@ -136,6 +136,12 @@ var changes = map[string]struct {
 	"failing cache": {
 		func(v *status.View) { v.Members[0].Report.Cache.Failure = "read-only" }, OK, "Records are on time", "{a  read-only}",
 	},
+	"incomplete search": {
+		func(v *status.View) { v.Members[0].Report.Repeats.Incomplete = []string{"t: no Read"} }, OK, "Records are on time", "{a  t: no Read}",
+	},
+	"commits without periods": {
+		func(v *status.View) { v.Members[1].Report.Repeats.FullCommits = 2 }, OK, "Records are on time", "{b  in 2 of its partitions}",
+	},
 	"full cache": {
 		func(v *status.View) { v.Members[1].Report.Cache.Shortage = "it is full" }, OK, "Records are on time", "{b  it is full}",
 	},

@@ -33,6 +33,9 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	ctx, cancel := f.scope()
 	s := newStream(f, topic, partition, 0, cancel)
 	s.id = id
+	if f.opts.CallerRetries {
+		s.staleBefore = time.Now()
+	}
 	s.refetch = &refetch{ranges: ranges, logSizes: logSizes{recordBytes: initialRecordBytes}, prefetch: newPrefetch(ranges, time.Now())}
 	f.mu.Lock()
 	defer f.mu.Unlock()
