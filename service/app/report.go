@@ -189,5 +189,8 @@ func (p *parts) describe(r *status.Report) {
 	if p.schedules != nil {
 		r.Schedules = p.schedules.Notes()
 	}
+	if p.detector != nil {
+		r.Partitioners = p.detector.Choices()
+	}
 	r.Outages = monitor.Outages(p.sources.Guards, keptBack, now)
 }

@@ -49,8 +49,8 @@ type Cluster struct {
 	// Checkpoints reads a topic's committed checkpoints. Unlike Producer.Own, it fences no running replay. An error is retriable
 	// unless it is ErrStuck. If Checkpoints is nil, a new replay can repeat what a restored store has forgotten.
 	Checkpoints func(ctx context.Context, topic string) ([]Checkpoint, error)
-	// Partitioner returns the partitioner for a replay's target topic. The default is delay.Murmur2.
-	Partitioner func(target string) delay.Partitioner
+	// Partitioner returns the partitioner for a replay's target topic. It fails only if ctx ends. The default is delay.Murmur2.
+	Partitioner func(ctx context.Context, target string) (delay.Partitioner, error)
 	// Transactional returns why a replay writes to a topic in transactions, or "". It may be nil.
 	Transactional func(ctx context.Context, topic string) (why string, err error)
 	// SizeLimit returns the size from which a topic may abort a transaction, or 0. An error is retriable. It may be nil.

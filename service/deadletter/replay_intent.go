@@ -75,12 +75,12 @@ func (j *replayJob) foundBatch(ctx context.Context, log Log, found map[int64]del
 	byOrigin := map[[2]uint64][]int{} // the indexes of the found letters in b
 	r := j.cluster.refetcher(log, j.opts.Patience)
 	r.Missing = func(int64, string) {}
-	r.Found = l.restoring(func(_ context.Context, rec *delay.Record) error {
+	r.Found = l.restoring(func(ctx context.Context, rec *delay.Record) error {
 		n := len(b.letters)
-		l.collect(rec)
+		err := l.collect(ctx, rec)
 		b.skips = nil
 		if len(b.letters) == n {
-			return nil
+			return err
 		}
 		id := b.letters[n].id
 		origin := [2]uint64{uint64(id.offset), id.key}

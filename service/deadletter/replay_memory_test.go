@@ -74,9 +74,9 @@ func TestReplayHoldsOneLargeBatchAtATime(t *testing.T) {
 		proceed := make(chan struct{})
 		p.cluster.Outlets = stalledProducer{producer, proceed}
 		loaded := make(chan struct{}, maxLoaders*6)
-		p.cluster.Partitioner = func(string) delay.Partitioner {
+		p.cluster.Partitioner = func(context.Context, string) (delay.Partitioner, error) {
 			loaded <- struct{}{}
-			return delay.Murmur2
+			return delay.Murmur2, nil
 		}
 		ended := make(chan error)
 		go func() {

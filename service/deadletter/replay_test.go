@@ -136,7 +136,7 @@ func TestReplayPlacesRecordByPartitionerOfItsTarget(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := replayEnvOf(c.letter)
 			p, _ := w.process(0)
-			p.cluster.Partitioner = func(target string) delay.Partitioner { return partitioners[target] }
+			p.cluster.Partitioner = func(_ context.Context, target string) (delay.Partitioner, error) { return partitioners[target], nil }
 			_, err := p.Replay(t.Context(), Request{To: c.to}, nil)
 			require.NoError(t, err)
 			require.Len(t, w.brokers.arrived, 1)

@@ -15,6 +15,7 @@ import (
 	"delay-scheduler/internal/base/wall"
 	"delay-scheduler/internal/kafkaio"
 	"delay-scheduler/internal/kafkaio/connection"
+	"delay-scheduler/service/cluster/setup"
 	"delay-scheduler/service/pending"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // searchStep is a part of a target, relative to where a record is expected.
 type searchStep struct {
-	allPartitions bool                    // otherwise only the one that the partitioner chooses
+	allPartitions bool                    // otherwise only those of delivery.routes
 	since         func(*delivery) []int64 // the times at which reading begins, in epoch ms
 	offsets       int64                   // how many are read from there
 }
@@ -141,12 +142,15 @@ func (s *targetSearch) take(ctx context.Context, step searchStep, d *delivery) {
 		if !s.goesOn(d) || d.log.unreadOffsets() == 0 {
 			return
 		}
-		likely := d.route.Partition(len(d.log.partitions))
-		for i, start := range s.startsAt(ctx, d.log, since) {
-			p := d.log.partitions[i]
-			isLikely := likely < 0 || p.Partition == likely
-			if step.allPartitions || isLikely {
-				s.readRange(ctx, d, p, start-lookBack, start+min(step.offsets, p.Bounds.Stable-start))
+		starts := s.startsAt(ctx, d.log, since)
+		for _, route := range d.routes {
+			likely := route.Partition(len(d.log.partitions))
+			for i, start := range starts {
+				p := d.log.partitions[i]
+				isLikely := likely < 0 || p.Partition == likely
+				if step.allPartitions || isLikely {
+					s.readRange(ctx, d, p, start-lookBack, start+min(step.offsets, p.Bounds.Stable-start))
+				}
 			}
 		}
 	}
@@ -314,11 +318,11 @@ func (s *targetSearch) whyHidden(ctx context.Context, d *delivery) string {
 // delivery is the search for one record in its target, and its result. Times are in epoch ms.
 type delivery struct {
 	log             *targetLog
-	route           pending.Route
-	sourceTimestamp bool    // forward.timestamp is source
-	likely          []int64 // the times at which the record is if it was not late
-	possible        int64   // its earliest timestamp under this configuration
-	anySettings     int64   // its earliest timestamp under any configuration
+	routes          []pending.Route // those that forward.partitioner may choose, the likeliest first
+	sourceTimestamp bool            // forward.timestamp is source
+	likely          []int64         // the times at which the record is if it was not late
+	possible        int64           // its earliest timestamp under this configuration
+	anySettings     int64           // its earliest timestamp under any configuration
 
 	at        delay.Position // where it was found
 	timestamp int64
@@ -343,7 +347,10 @@ func (k *search) mayBeInTarget(r *keyRecord) bool {
 
 func (k *search) newDelivery(r *keyRecord, log *targetLog) *delivery {
 	v := r.last()
-	d := &delivery{log: log, route: v.Route, sourceTimestamp: r.in.Source.Rules.SourceTimestamp}
+	d := &delivery{log: log, routes: []pending.Route{v.Route}, sourceTimestamp: r.in.Source.Rules.SourceTimestamp}
+	if setup.DetectsPartitioners(k.Config) {
+		d.routes = append(d.routes, v.Route.By(delay.CRC32), v.Route.By(delay.FNV1a))
+	}
 	margin := (k.Config.Clock.MaxSkew + wall.Offset()).Milliseconds() // A broker may not follow the test clock.
 	d.likely = []int64{max(v.Due.UnixMilli(), v.Written)}
 	d.possible = min(r.earliestSend(), k.basis.At.UnixMilli()) - margin

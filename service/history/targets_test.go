@@ -140,6 +140,28 @@ func TestHistorySaysWhatTheTargetProves(t *testing.T) {
 	}
 }
 
+// The other partitions are too long to be searched within the limit.
+func TestHistoryFirstTriesThePartitionOfEachPartitioner(t *testing.T) {
+	const partitions = 50
+	for _, by := range []delay.Partitioner{delay.Murmur2, delay.CRC32, delay.FNV1a} {
+		f := newFixture(t)
+		f.b.CreateTopic("orders", partitions, nil)
+		source := spaced(f.timer("", 15*time.Minute))[0]
+		f.produce(source)
+		f.completeBelow(1)
+		sent := f.forwarded(source, by.Place("", nil).Partition([]byte("k"), partitions))
+		require.Positive(t, sent.Partition)
+		f.produce(sent)
+		for range 4 {
+			f.produce(&kgo.Record{Topic: "orders", Value: make([]byte, 10<<10)})
+		}
+
+		h := f.expect(Query{targetBytes: 20 << 10}, "scheduled sent", "")
+
+		require.Equal(t, Found, h.Events[1].Verification, h.Events[1].Detail)
+	}
+}
+
 func TestHistoryFindsCopyAndRecordThatIsRefusedToday(t *testing.T) {
 	f := newTargetFixture(t)
 	records := spaced(f.timer("", 72*time.Hour), f.timer("", 0))

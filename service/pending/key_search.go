@@ -271,6 +271,12 @@ func (r Route) Partition(count int) int32 {
 	return r.placement.Partition([]byte(r.key.Value()), int32(count))
 }
 
+// By returns the route under a partitioner that looks only at the key.
+func (r Route) By(p delay.Partitioner) Route {
+	r.placement = p.Place(r.Target, nil)
+	return r
+}
+
 // keyReader makes a scan select the records of a key, and keeps what a history shows of them. The scan decides their states.
 type keyReader struct {
 	in     *Range

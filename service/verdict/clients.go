@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"delay-scheduler/internal/base/human"
 	"delay-scheduler/internal/figures"
@@ -62,6 +63,34 @@ func misspellings(v *status.View) []Problem {
 				Subject: fmt.Sprintf("%s/%d", one.Topic, one.Partition),
 				Detail:  fmt.Sprintf("offset %d has %q: write %s", one.Offset, one.Header, one.Meant),
 			})
+		}
+	}
+	return affecting(note)
+}
+
+// differentPartitioners returns a note about the targets for which members have chosen different partitioners. It is no warning,
+// because they sample at different times.
+func differentPartitioners(v *status.View) []Problem {
+	users := map[string]map[string][]string{} // the members, by target and partitioner
+	for _, m := range reporting(v) {
+		for target, name := range m.Report.Partitioners {
+			if users[target] == nil {
+				users[target] = map[string][]string{}
+			}
+			users[target][name] = append(users[target][name], m.Name)
+		}
+	}
+	note := Problem{
+		Severity: Info, Link: toChecks, Title: "Members disagree on a target's partitioner",
+		Remedy: "A key can reach two partitions. After a switch, this ends within 10 minutes. If it lasts, see `scheduler check`, and set `forward.partitioner`.",
+	}
+	for _, target := range slices.Sorted(maps.Keys(users)) {
+		var sides []string
+		for _, name := range slices.Sorted(maps.Keys(users[target])) {
+			sides = append(sides, name+" on "+human.List(users[target][name], maxParts))
+		}
+		if len(sides) > 1 {
+			note.add(Part{Subject: target, Detail: strings.Join(sides, "; ")})
 		}
 	}
 	return affecting(note)

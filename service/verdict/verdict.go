@@ -125,7 +125,7 @@ func Judge(v *status.View, o Observer) Verdict {
 	}
 	out.Problems = slices.Concat(out.Problems, lateness(v), limits(v, o.Trusted), malformedSources(v), deadLetters(v), deletedSources(v),
 		missingTopics(v), exhaustedRetries(v), misspellings(v), schedules(v), refusedRecords(v), payloadCaches(v), loweredBudgets(v))
-	out.Problems = append(out.Problems, repeatRisks(v)...)
+	out.Problems = slices.Concat(out.Problems, repeatRisks(v), differentPartitioners(v))
 	if !o.Kafka.Lost {
 		out.Problems = append(out.Problems, serviceDown(v)...)
 	}

@@ -148,6 +148,10 @@ var changes = map[string]struct {
 	"misspelt header": {func(v *status.View) {
 		v.Members[0].Report.Misspellings = []figures.Misspelling{{Topic: "t", Offset: 7, Header: "delay_name", Meant: "delay-name"}}
 	}, OK, "Records are on time", `t/0 offset 7 has "delay_name": write delay-name`},
+	"different partitioners": {func(v *status.View) {
+		v.Members[0].Report.Partitioners = map[string]string{"orders": "crc32", "same": "fnv1a"}
+		v.Members[1].Report.Partitioners = map[string]string{"orders": "murmur2", "same": "fnv1a"}
+	}, OK, "Records are on time", "orders crc32 on a; murmur2 on b}]"},
 	"DLQ service not ready": {
 		func(v *status.View) { v.Services[0].Report.Ready = false }, Bad, "Some records are blocked or at risk", "The DLQ service is not reading dead letters",
 	},
@@ -318,4 +322,10 @@ func TestStatusCanBeNarrowedToOneGroupMemberByName(t *testing.T) {
 	d, err = Describe(v, "c", Observer{})
 	require.NoError(t, err)
 	require.Equal(t, "unknown", d.Verdict)
+}
+
+func TestMemberThatReportsNoPartitionersDisagreesWithNone(t *testing.T) {
+	v := healthy()
+	v.Members[0].Report.Partitioners = map[string]string{"orders": "crc32"}
+	require.Empty(t, Judge(v, Observer{}).Problems)
 }

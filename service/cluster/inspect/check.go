@@ -153,6 +153,7 @@ func (g *gatherer) steps() []step {
 		{"other scheduler groups and how each partition starts", g.examineStarts},
 		{"the pauses of previous groups", g.previousPauses},
 		{"the partitions of named records", g.samplePlacement},
+		{"the targets' partitioners", g.samplePartitioners},
 		{"what changed settings do to pending records", g.sampleRules},
 		{"the retention of all pending records", g.scanPending},
 		{"other readers of the sources", g.sourceReaders},

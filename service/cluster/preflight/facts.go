@@ -50,6 +50,8 @@ type Facts struct {
 	// of the sources that it allows. It is nil if there was no search.
 	RedeliveryPatterns []Pattern
 
+	Partitioners []TargetPartitioner // nil if they were not examined
+
 	Stages []Stages // of the sources' business topics; nil if they were not examined
 
 	Actions         []ActionAccess // the ACLs for changes and replays, if the process serves them

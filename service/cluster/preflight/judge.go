@@ -35,6 +35,7 @@ func Judge(f Facts) []Finding {
 	j.deadLetters()
 	j.sizeLimits()
 	j.targets()
+	j.partitioners()
 	j.redeliveries()
 	j.stateTopic()
 	j.previousPauses()

@@ -120,6 +120,20 @@ func TestAutoIsAnnouncedLikeTheValueThatItCanShareAGroupWith(t *testing.T) {
 	require.Equal(t, Announcement(other), Announcement(config.Default()))
 }
 
+func TestAutoPartitionerDiffersFromMurmur2ExceptForTheLastRelease(t *testing.T) {
+	rules := func(partitioner string) map[string]string {
+		c := config.Default()
+		c.Forward.Partitioner = partitioner
+		return AnnouncedRules(Announcement(c))
+	}
+	const key = "forward.partitioner"
+	require.Equal(t, hashValues([]string{"murmur2"}), rules("auto")[key], "1.2.0 announces this by default")
+	require.Equal(t, rules("auto")[key], rules("murmur2")[key])
+	require.NotEqual(t, rules("auto"), rules("murmur2"))
+	require.NotEqual(t, rules("auto")[key], rules("crc32")[key])
+	require.Equal(t, rules("auto"), rules(""))
+}
+
 func TestNamesAreAnnouncedUnderTheKeyOfTheLastRelease(t *testing.T) {
 	c := config.Default()
 	byKey := AnnouncedRules(Announcement(c))

@@ -89,6 +89,11 @@ func (s *Sources) rules(src *config.Source) *delay.Rules {
 	}
 }
 
+// DetectsPartitioners reports whether forward.partitioner is auto.
+func DetectsPartitioners(c *config.Config) bool {
+	return cmp.Or(c.Forward.Partitioner, "auto") == "auto"
+}
+
 // Rules returns the rules of all sources, in no order.
 func (s *Sources) Rules() (all []*delay.Rules) {
 	for _, source := range s.byConfig {

@@ -65,7 +65,7 @@ func bodyOf(r *Report, shrink int) *body {
 	b := &body{
 		Host: r.Host, Listen: r.Listen, Version: r.Version, Started: r.Started.UTC(), At: r.At.UTC(), Store: r.Store,
 		Ready: r.Ready, NotReady: r.NotReady, NoSources: r.NoSources, Used: max(r.Used, 0), Budget: min(r.Budget, maxTotal), Recent: periodRow(&r.Recent),
-		Limited: map[string]int{}, Pauses: map[string]pauseBody{}, Cache: r.Cache, Lowered: r.Lowered,
+		Limited: map[string]int{}, Partitioners: map[string]string{}, Pauses: map[string]pauseBody{}, Cache: r.Cache, Lowered: r.Lowered,
 	}
 	if r.DeadLetters != nil {
 		b.DeadLetters = new(*r.DeadLetters)
@@ -90,6 +90,9 @@ func bodyOf(r *Report, shrink int) *body {
 	}
 	for _, target := range first(b, "pauses", slices.Sorted(maps.Keys(r.Pauses)), maxFailing>>shrink) {
 		b.Pauses[target] = pauseBody{r.Pauses[target], r.Pauses[target].Except}
+	}
+	for _, target := range first(b, "targets' partitioners", slices.Sorted(maps.Keys(r.Partitioners)), maxTargets>>shrink) {
+		b.Partitioners[target] = r.Partitioners[target]
 	}
 	b.cleanText()
 	return b

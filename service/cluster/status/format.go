@@ -76,6 +76,7 @@ type body struct {
 	Intake       []figures.Intake      `json:"intake,omitempty"`
 	Cache        figures.CacheProblems `json:"cache,omitzero"`
 	Missing      []missing.Topic       `json:"missing,omitempty"`
+	Partitioners map[string]string     `json:"partitioners,omitempty"`
 	Truncated    []string              `json:"truncated,omitempty"`
 }
 

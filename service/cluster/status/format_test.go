@@ -62,6 +62,7 @@ func fullReport() *Report {
 		Lanes:   []forward.LaneStatus{{Target: "a", State: "parked", Since: at, Error: "missing", LastError: "missing", LastErrorAt: &at}},
 		Outages: []monitor.Outage{{Target: "a", Out: true, Since: &at, Share: 0.9, Waiting: 1}},
 		Limited: map[string]int{"b": 1}, Pauses: state.Pauses{"b": {Since: at, By: "x", Reason: "y", Redelivery: true, Except: []string{"b-eu"}}},
+		Partitioners: map[string]string{"b": "crc32"},
 	}
 }
 

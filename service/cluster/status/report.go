@@ -62,7 +62,8 @@ type Report struct {
 	Schedules     []figures.Schedules
 	Intake        []figures.Intake
 	Cache         figures.CacheProblems
-	Missing       []missing.Topic // of the named sources and the targets of pending records
+	Partitioners  map[string]string // by target in use, the choice of forward.partitioner: auto
+	Missing       []missing.Topic   // of the named sources and the targets of pending records
 
 	// Truncated says what was left out to bound the report's size, such as "1200 of 1400 targets".
 	Truncated []string
