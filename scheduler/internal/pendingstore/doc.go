@@ -11,7 +11,7 @@
 //	in flight     the caller    between Lane.Sent and Store.Finish
 //	awaiting DLQ  dlqQueue      rejected by its target while the DLQ accepts nothing
 //
-// A record ends in Store.complete or Store.Cancel. A cancelled record is no longer pending, but
+// A record ends in Store.complete, Store.CompleteUnsent or Store.Cancel. A cancelled record is no longer pending, but
 // its entry stays in its state until Store.Sweep or its lane discards it. The type memory
 // charges the budget, except for the slots of an evicted queue, which prefetchLane charges itself.
 //
@@ -48,6 +48,7 @@
 //	lend                 a payload of a lane with little due       the loan limit
 //	ChargeIndex          the index, the completed set, the queues  an eighth of the share; then due payloads make way
 //	chargeEntries        a due record without its payload          what LimitRefetching allows
+//	ChargeFound          the ids that a search of targets found    a quarter of the budget
 //	SetMessage           a payload that has become a dead letter   its growth
 //
 // # Invariants
