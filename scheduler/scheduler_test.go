@@ -103,9 +103,10 @@ func TestCleanRestartRepeatsNothing(t *testing.T) {
 	})
 }
 
-func TestCrashRepeatsOnlyUncommitted(t *testing.T) {
+func TestCrashRepeatsOnlyUncommittedIfTheSearchFails(t *testing.T) {
 	slow(t)
 	withHarness(t, func(t *testing.T, w *harness) {
+		w.targets.err = kafkaio.ErrUnavailable
 		for i := range 20000 {
 			w.topic.add("a", time.Duration(i*7919%20000)*time.Millisecond)
 		}
