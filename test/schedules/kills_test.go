@@ -8,7 +8,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -119,6 +121,7 @@ func survive(t *testing.T, p plan, delivery string) {
 	b.CreateTopic(name+"-delay", members, testkafka.LogAppendTime())
 	b.CreateTopic(name, 2, testkafka.LogAppendTime())
 	binary, dir := testproc.Scheduler(t), t.TempDir()
+	var started []*testproc.Process
 	start := func(i int) *testproc.Process {
 		file := filepath.Join(dir, strconv.Itoa(i)+".yaml")
 		require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `
@@ -130,7 +133,8 @@ delivery: %[4]s
 http: {listen: "127.0.0.1:0"}
 log: {level: warn}
 `, b.Addrs()[0], name, i, delivery), 0o600))
-		return testproc.Run(t, exec.Command(binary, "run", "-c", file))
+		started = append(started, testproc.Run(t, exec.Command(binary, "run", "-c", file)))
+		return started[len(started)-1]
 	}
 	running := []*testproc.Process{start(0), start(1), start(2)}
 	require.Eventually(t, func() bool { return len(testkafka.Committed(t, b, name+"-schedules", name+"-schedule")) == members }, patience, 200*time.Millisecond)
@@ -166,7 +170,11 @@ log: {level: warn}
 		t.Logf("compaction removed the versions below offset %d", left)
 		require.Positive(t, left, "compaction did not run during the kills")
 	}
-	w.judge(b, name, first, time.Now().UnixMilli()+notice+3000, delivery == "exactly-once")
+	repeated := w.judge(b, name, first, time.Now().UnixMilli()+notice+3000)
+	// On a loaded machine, a search of the source or the target can run out of time.
+	if !slices.ContainsFunc(started, func(p *testproc.Process) bool { return strings.Contains(p.Output(), "after a crash is incomplete") }) {
+		require.Zero(t, repeated, "repeated runs")
+	}
 }
 
 func firstOffset(t *testing.T, b testkafka.Endpoint, topic string) int64 {
@@ -181,8 +189,8 @@ type run struct {
 	nominal  int64
 }
 
-// judge reads the target until every run with a nominal time in [first, last] has arrived.
-func (w *workload) judge(b testkafka.Endpoint, target string, first, last int64, once bool) {
+// judge reads the target until every run with a nominal time in [first, last] has arrived. It returns the number of repeats.
+func (w *workload) judge(b testkafka.Endpoint, target string, first, last int64) (repeated int) {
 	t, missing, seen := w.t, map[run]bool{}, map[run]bool{}
 	for i, s := range w.all {
 		for at := (first/s.period + 1) * s.period; at <= last && at < s.deleteSent; at += s.period {
@@ -219,7 +227,5 @@ func (w *workload) judge(b testkafka.Endpoint, target string, first, last int64,
 	require.Zero(t, len(missing), "lost runs")
 	require.Zero(t, early, "early runs")
 	require.Zero(t, undue, "runs that should not exist")
-	if once {
-		require.Zero(t, twice, "repeated runs")
-	}
+	return twice
 }

@@ -31,6 +31,9 @@ type WrittenRuns struct {
 	Time int64 `json:"time"`
 	// Step is set while the runs after Time are partly written.
 	Step *Step `json:"step,omitempty"`
+	// Writing is the time since which runs may have been written that the commit lacks. It is 0 after a clean stop and under
+	// exactly-once. Release 1.2.0 drops it.
+	Writing int64 `json:"writing,omitempty"`
 	// Downtimes lists the latest periods without a running scheduler in which a run was skipped, oldest first.
 	Downtimes []Downtime `json:"down,omitempty"`
 	// Gap is set if the runner began without a commit, although runs may have been written before, or if compaction may have removed runs.

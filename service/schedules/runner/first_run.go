@@ -39,11 +39,7 @@ func (h *hiddenRuns) mayInclude(name string, at, written int64) bool {
 // oweFirstRun takes the first run of a new schedule, whose record was appended at the time written.
 func (t *table) oweFirstRun(name string, v version, at, written int64) {
 	p := &t.progress
-	passed := p.Time
-	if p.Step != nil && spec.Hash(name) <= p.Step.Hash {
-		passed = p.Step.Until
-	}
-	if v.offset < p.Offsets.First || at > max(v.from, passed) || v.timing.MissesFirstStart(max(at, written), p.Began) {
+	if v.offset < p.Offsets.First || at > max(v.from, t.passed(name)) || v.timing.MissesFirstStart(max(at, written), p.Began) {
 		return
 	}
 	if t.hidden.mayInclude(name, at, written) {

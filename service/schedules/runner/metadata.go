@@ -9,7 +9,7 @@ type metadataLimit struct {
 }
 
 // metadata returns the commit metadata. If it would exceed the limit, the oldest downtimes are left out, which only count
-// skipped runs, and then the oldest refusals. The rest fits into the lowest commit.metadata_limit.
+// skipped runs, then the time for the search after a crash, and then the oldest refusals. The rest fits into the lowest commit.metadata_limit.
 func (p *partition) metadata() string {
 	progress := p.table.checkpoint()
 	for {
@@ -19,6 +19,8 @@ func (p *partition) metadata() string {
 			return text
 		case len(progress.Downtimes) > 0:
 			progress.Downtimes = progress.Downtimes[1:]
+		case progress.Writing != 0:
+			progress.Writing = 0
 		case !progress.Refusals.IsZero():
 			progress.Refusals.Ranges = progress.Refusals.Ranges[1:]
 		default:
@@ -27,7 +29,7 @@ func (p *partition) metadata() string {
 		if !p.limit.warned {
 			p.limit.warned = true
 			p.log.Warn("the commit has no room for all downtimes and refused schedules: after a restart, fewer skipped runs are counted, "+
-				"and a schedule that was over a limit may replace a running one", zap.Int("limit", p.limit.bytes))
+				"a crash may repeat runs, and a schedule that was over a limit may replace a running one", zap.Int("limit", p.limit.bytes))
 		}
 	}
 }

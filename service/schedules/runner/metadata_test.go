@@ -33,7 +33,7 @@ func (s *limitedSession) Commit(commits []kafkaio.Commit) {
 
 func TestScheduleCommitFitsMetadataLimit(t *testing.T) {
 	full := spec.WrittenRuns{
-		TopicID: "AAAAAAAAAAAAAAAAAAAAAA", Began: epoch, Time: epoch, Gap: &spec.Gap{From: epoch, To: epoch},
+		TopicID: "AAAAAAAAAAAAAAAAAAAAAA", Began: epoch, Time: epoch, Writing: epoch, Gap: &spec.Gap{From: epoch, To: epoch},
 		Step:      &spec.Step{Until: epoch + 1, Hash: math.MaxUint64, Missed: true},
 		Downtimes: slices.Repeat([]spec.Downtime{{From: epoch, To: epoch}}, spec.MaxDowntimes),
 		Refusals:  spec.Refusals{MaxCount: modelLimits.MaxCount, MaxBytes: int64(modelLimits.MaxBytes)},

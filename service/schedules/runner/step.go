@@ -35,6 +35,8 @@ type step struct {
 	segments []segment // scratch space for the versions of the schedule being handled
 }
 
+func (s *step) hasRuns() bool { return s.first || len(s.due) > 0 }
+
 type hashed struct {
 	hash uint64
 	*entry
@@ -85,6 +87,14 @@ func (t *table) begin(now, limit int64) bool {
 	slices.SortFunc(s.due, func(a, b hashed) int { return cmp.Compare(a.hash, b.hash) })
 	t.step = s
 	return true
+}
+
+// passed returns the scheduled time up to which a schedule's runs are written.
+func (t *table) passed(name string) int64 {
+	if s := t.progress.Step; s != nil && spec.Hash(name) <= s.Hash {
+		return s.Until
+	}
+	return t.progress.Time
 }
 
 // isDowntime reports whether no run was written for so long that schedule-missed applies.
