@@ -35,10 +35,11 @@ func newDemo() *cobra.Command {
 		Long: `Run a 20-second demo that needs no cluster or configuration. It starts an embedded broker and a
 scheduler process, sends 300 records with delays of 0 to 12 s, and kills and restarts the scheduler
 after 5 s. It cancels 50 of the records and replaces 10, half of them while the scheduler is down.
-The exit code is 0 only if no record was lost or early, and no cancelled or replaced one arrived.
+The exit code is 0 only if no record was lost, early or repeated, and no cancelled or replaced one
+arrived.
 
-A crash repeats the records sent since the last commit. With --exactly-once the scheduler sends in
-transactions, and a duplicate fails the demo too. A read_committed consumer does the counting.`,
+After the crash, the scheduler reads its targets and leaves out what they have. With --exactly-once
+it sends in transactions instead. A read_committed consumer does the counting.`,
 		Example: "  scheduler demo\n  scheduler demo --exactly-once\n  scheduler demo -o json",
 		Args:    command.Args(cobra.NoArgs),
 		RunE:    func(c *cobra.Command, _ []string) error { return runDemo(c, output, printDemo, delayDemo(exactlyOnce)) },
@@ -98,24 +99,19 @@ func printDemo(w io.Writer, r demo.Result) error {
 	if err := terminal.Table(w, head, [][]string{row}); err != nil {
 		return err
 	}
-	verdict := "Nothing was lost, nothing was early, and no cancelled or replaced record arrived."
+	verdict := "Nothing was lost, early or repeated, and no cancelled or replaced record arrived."
 	switch {
 	case r.Unwanted > 0:
 		verdict = fmt.Sprintf("FAILED: %d cancelled or replaced records arrived.", r.Unwanted)
-	case r.ExactlyOnce && r.Duplicates > 0:
+	case r.Duplicates > 0:
 		verdict = fmt.Sprintf("FAILED: %d records arrived twice.", r.Duplicates)
 	case !r.Kept():
 		verdict = "FAILED: records were lost or delivered early."
-	case r.ExactlyOnce:
-		verdict += "\nA read_committed consumer saw each record once."
 	}
 	fmt.Fprintf(w, "\n%s\n", verdict)
 	if r.Outage > 0 {
 		fmt.Fprintf(w, "%d records fell due while the scheduler was down. They were sent after the restart, at most\n%v late. The percentiles exclude them.\n",
 			r.Outage, r.OutageLate.Round(10*time.Millisecond))
-	}
-	if r.Duplicates > 0 && !r.ExactlyOnce {
-		fmt.Fprintf(w, "%d records were duplicated: they were sent between the last commit and the kill. Both copies\nhave the same delay-id. Run scheduler demo --exactly-once to see none.\n", r.Duplicates)
 	}
 	return nil
 }

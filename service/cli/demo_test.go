@@ -16,7 +16,7 @@ import (
 	"delay-scheduler/service/dev/demo"
 )
 
-func TestDemoLosesNothing(t *testing.T) {
+func TestDemoLosesAndRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	binary, err := os.Executable()
 	require.NoError(t, err)
@@ -50,12 +50,6 @@ func TestExactlyOnceDemoHasNoDuplicates(t *testing.T) {
 	require.True(t, r.ExactlyOnce && r.Kept(), "%+v %s", r, view.String())
 	require.Equal(t, 200, r.Delivered)
 	require.Contains(t, view.String(), "SIGKILL")
-
-	r.Duplicates = 1
-	require.False(t, r.Kept())
-	var table bytes.Buffer
-	require.NoError(t, printDemo(&table, r))
-	require.Contains(t, table.String(), "FAILED: 1 records arrived twice")
 }
 
 func TestDemoReportsEarlySchedulerExit(t *testing.T) {
@@ -161,12 +155,12 @@ func TestRetryDemoPrintsCountsAndPassOrFail(t *testing.T) {
 
 func TestDemoPrintsCountsAndPassOrFail(t *testing.T) {
 	t.Parallel()
-	good := demo.Result{Sent: 310, Delivered: 250, Cancelled: 50, Replaced: 10, Duplicates: 2, P50: 5 * time.Millisecond, P99: 12 * time.Millisecond, Max: 20 * time.Millisecond, Outage: 40, OutageLate: 1100 * time.Millisecond}
+	good := demo.Result{Sent: 310, Delivered: 250, Cancelled: 50, Replaced: 10, P50: 5 * time.Millisecond, P99: 12 * time.Millisecond, Max: 20 * time.Millisecond, Outage: 40, OutageLate: 1100 * time.Millisecond}
 	bad := demo.Result{Sent: 300, Delivered: 299, Lost: 1}
 	var b bytes.Buffer
 
 	require.NoError(t, printDemo(&b, good))
-	for _, want := range []string{"310   250        50         10        0     0      2           5 ms      12 ms     20 ms", "Nothing was lost", "40 records fell due", "1.1s late", "2 records were duplicated"} {
+	for _, want := range []string{"310   250        50         10        0     0      0           5 ms      12 ms     20 ms", "Nothing was lost, early or repeated", "40 records fell due", "1.1s late"} {
 		require.Contains(t, b.String(), want)
 	}
 	b.Reset()
@@ -175,6 +169,11 @@ func TestDemoPrintsCountsAndPassOrFail(t *testing.T) {
 	b.Reset()
 	require.NoError(t, printDemo(&b, demo.Result{Sent: 300, Delivered: 300, Unwanted: 3}))
 	require.Contains(t, b.String(), "FAILED: 3 cancelled or replaced records arrived")
+	b.Reset()
+	repeated := demo.Result{Sent: 300, Delivered: 300, Duplicates: 2}
+	require.False(t, repeated.Kept())
+	require.NoError(t, printDemo(&b, repeated))
+	require.Contains(t, b.String(), "FAILED: 2 records arrived twice")
 	b.Reset()
 	require.NoError(t, safejson.Encode(&b, good))
 	var again demo.Result

@@ -122,5 +122,5 @@ func (m machine) requireDemo() {
 	m.t.Helper()
 	out := m.run("cd /; sudo -u nobody bash -e <<'END'\n" + printed(m.t, "Check the installation") + "END")
 	require.Contains(m.t, out, "scheduler "+version(m.t)+" ")
-	require.Contains(m.t, out, "Nothing was lost, nothing was early")
+	require.Contains(m.t, out, "Nothing was lost, early or repeated")
 }

@@ -24,7 +24,7 @@ type Options struct {
 	// Cancels and Replacements are how many of the records the demo cancels and replaces: half before it kills the
 	// scheduler, and half while the scheduler is down.
 	Cancels, Replacements int
-	// ExactlyOnce runs the scheduler with delivery: exactly-once. A duplicate is then a failure.
+	// ExactlyOnce runs the scheduler with delivery: exactly-once.
 	ExactlyOnce bool
 	Out         io.Writer
 	Live        bool // Out is a terminal: redraw one line instead of adding lines

@@ -96,14 +96,14 @@ type Result struct {
 	Cancelled int `json:"cancelled"`
 	Replaced  int `json:"replaced"`
 	Unwanted  int `json:"cancelled_but_delivered"`
-	// ExactlyOnce is set if the demo ran with exactly-once delivery. A duplicate then counts as a violated guarantee.
+	// ExactlyOnce is set if the demo ran with exactly-once delivery.
 	ExactlyOnce bool `json:"exactly_once,omitempty"`
 }
 
-// Kept reports whether the delivery guarantees held: no record was lost, early, or delivered after a timely
+// Kept reports whether the delivery guarantees held: no record was lost, early, repeated, or delivered after a timely
 // cancel.
 func (r Result) Kept() bool {
-	return r.Sent > 0 && r.Lost == 0 && r.Early == 0 && r.Unwanted == 0 && (r.Duplicates == 0 || !r.ExactlyOnce)
+	return r.Sent > 0 && r.Lost == 0 && r.Early == 0 && r.Unwanted == 0 && r.Duplicates == 0
 }
 
 func (t *tally) result(down []span) Result {
