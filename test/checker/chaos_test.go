@@ -2,6 +2,7 @@ package main
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,4 +36,23 @@ func TestChaosCancelsSurviveKills(t *testing.T) {
 func TestChaosCancelsApplyWhenMemoryIsFull(t *testing.T) {
 	cancelsThroughKills(t, 400_000, "-size", "50", "-delay", "50s",
 		"-config", `memory:\n  budget: 8MiB\n  max_in_flight: 4MiB`, "-used", "delay_scheduler_budget_stalls_total")
+}
+
+// These runs allow no repeat at all, whatever excuses it.
+func TestChaosKillsRepeatNothingWithTheFileOfConfigInit(t *testing.T) {
+	for name, tc := range map[string]struct {
+		kills int
+		args  string
+	}{
+		"100 a second":  {3, "-n 2000 -rate 100 -delay 2s -procs 1 -targets 1"},
+		"5000 a second": {3, "-n 100000 -rate 5000 -delay 2s -procs 1 -targets 1"},
+		"mixed":         {25, "-n 80000 -rate 1000 -delay 5s -procs 2 -tenants 20 -named 0.3 -cancel 0.5 -retries 0.1 -backlog 10000"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := largeRun(t, append(strings.Fields(tc.args), "-init", "-kill", strconv.Itoa(tc.kills))...)
+			require.True(t, v.Kept(), v)
+			require.Zero(t, v.Allowed, v)
+			require.Positive(t, v.Faults.Kills)
+		})
+	}
 }

@@ -38,8 +38,8 @@ func largeRun(t *testing.T, args ...string) Result {
 	return checked(t, testkafka.Need(t), testproc.Scheduler(t), args...)
 }
 
-// Two processes, five crashes and five stops: no record is lost or early. Only the crashes cause duplicates, and only
-// under at-least-once. `make chaos-kills` has a larger run.
+// Two processes, five crashes and five stops: no record is lost, early, or repeated without a cause that Limits lists.
+// `make chaos-kills` has a larger run.
 func TestGuaranteesHoldThroughKillsAndStops(t *testing.T) {
 	for _, delivery := range []string{atLeastOnce, exactlyOnce} {
 		t.Run(delivery, func(t *testing.T) {

@@ -40,11 +40,13 @@ func TestCheckerAllowsExpiryOnlyAfterMaxLateness(t *testing.T) {
 	}
 }
 
-func TestCheckerAllowsDeliveryAndExpiryOnlyAfterKill(t *testing.T) {
+func TestCheckerAllowsDeliveryAndExpiryOnlyLongAfterKill(t *testing.T) {
 	o := newOutcomes([]byte("v"))
 	r := faultless()
 	require.Equal(t, 1, judgeOne(r, o.source, o.delivery, o.letter).Forbidden)
 	r.kills = []time.Time{time.UnixMilli(o.delivery.at)}
+	require.Equal(t, 1, judgeOne(r, o.source, o.delivery, o.letter).Forbidden)
+	o.letter.at += searchWait.Milliseconds()
 	require.True(t, judgeOne(r, o.source, o.delivery, o.letter).Kept())
 }
 

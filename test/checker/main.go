@@ -54,6 +54,8 @@ type options struct {
 	lateness              time.Duration // max_lateness of the delay topic
 	retryLateness         time.Duration // max_lateness of the retry topic
 	varied, replay        bool
+	init                  bool // the processes use the file that `config init` prints
+	tenants               int
 }
 
 const (
@@ -113,6 +115,8 @@ func parse(args []string) (options, error) {
 	f.DurationVar(&o.retryLateness, "retry-lateness", 0, "the same for the retry topic")
 	f.BoolVar(&o.varied, "varied", false, "also write values of 1 byte to 300 kB, and use every compression codec in turn")
 	f.BoolVar(&o.replay, "replay", false, "replay the dead letters in the end, and compare them again")
+	f.BoolVar(&o.init, "init", false, "use the file of config init, with only the targets' settings changed")
+	f.IntVar(&o.tenants, "tenants", 0, "tenants among whom the records are spread")
 	f.BoolVar(&o.jsonOut, "json", false, "print the verdict as JSON")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -174,6 +178,8 @@ func (o options) validateWorkloads() error {
 		return errors.New("-pending-cancels needs a readable log and commits that reach its end: remove -transaction and -pin")
 	case o.retryLateness > 0 && o.retries == 0:
 		return errors.New("-retry-lateness needs a retry topic: set -retries")
+	case o.init && (o.cluster || o.rolls > 0 || o.expires() || o.delivery != atLeastOnce):
+		return errors.New("-init keeps the file's sources and delivery: remove -cluster, -roll, -lateness, -retry-lateness and -delivery")
 	case o.attach != "" && (o.pendingCancels > 0 || o.expires() || o.varied || o.replay):
 		return errors.New("-attach has no configuration file: remove -pending-cancels, -lateness, -retry-lateness, -varied and -replay")
 	}

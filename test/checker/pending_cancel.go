@@ -171,5 +171,5 @@ func (a cancelAnswer) whyFalse(w sourceRecord, earlier []cancelAnswer, copies []
 // the record is then pending again, and can be cancelled.
 func (r rules) forgottenBy(at int64, w sourceRecord, c arrived) bool {
 	r.kills = slices.DeleteFunc(slices.Clone(r.kills), func(k time.Time) bool { return k.UnixMilli() > at })
-	return w.due <= at && r.repeatable(topicPartition{w.record.Topic, w.partition}, c, at)
+	return w.due <= at && r.uncommitted(topicPartition{w.record.Topic, w.partition}, c, at)
 }

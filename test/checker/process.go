@@ -35,9 +35,14 @@ func (p *process) start(bootstrap string) error {
 	if p.listen, err = port.Free(); err != nil {
 		return err
 	}
-	file := p.configFile()
+	file, config := p.configFile(), p.config()
+	if p.o.init {
+		if config, err = p.initConfig(); err != nil {
+			return err
+		}
+	}
 	// A command may be reading the file, and would take an empty one for the defaults.
-	if err := os.WriteFile(file+".new", []byte(p.config()), 0o600); err != nil {
+	if err := os.WriteFile(file+".new", []byte(config), 0o600); err != nil {
 		return err
 	}
 	if err := os.Rename(file+".new", file); err != nil {
@@ -85,8 +90,8 @@ func (p *process) config() string {
 	for i := range p.revision { // Each rolling restart adds a source topic to the configuration. Only the first added topic exists in Kafka.
 		fmt.Fprintf(&b, "  - topics: [\"check-%[1]s-added%[2]d\"]\n    dead_letter_topic: check-%[1]s-dlq\n%[3]s", p.run, i, carry)
 	}
-	if p.o.backlog > 0 {
-		fmt.Fprintf(&b, "targets:\n  limits: [{topics: [check-%s-t%d], rate: %d}]\n", p.run, p.o.limited(), p.o.limit())
+	if keys := p.targetsConfig(); keys != "" {
+		b.WriteString("targets:\n" + keys)
 	}
 	if p.o.delivery == exactlyOnce {
 		// Use a short timeout: a frozen process's open transaction blocks the partition's next owner until it expires.
@@ -98,6 +103,30 @@ func (p *process) config() string {
 		fmt.Fprintln(&b, strings.ReplaceAll(p.o.extra, `\n`, "\n"))
 	}
 	return b.String()
+}
+
+// initConfig returns the file of `config init`, changed to allow the run's targets.
+func (p *process) initConfig() (string, error) {
+	stem := "check-" + p.run
+	file, err := exec.Command(p.o.bin, "config", "init", "--brokers", p.o.brokers, "--topic", stem, "--group-id", stem).Output()
+	if err != nil {
+		return "", fmt.Errorf("run config init: %w", err)
+	}
+	before, after, found := strings.Cut(string(file), "  allow: [")
+	if !found {
+		return "", fmt.Errorf("config init printed no targets.allow: %s", file)
+	}
+	return fmt.Sprintf("%s%s  allow: [\"%s-*\", %s\nhttp: {listen: %q}\n", before, p.targetsConfig(), stem, after, p.listen), nil
+}
+
+func (p *process) targetsConfig() (keys string) {
+	if p.o.backlog > 0 {
+		keys += fmt.Sprintf("  limits: [{topics: [check-%s-t%d], rate: %d}]\n", p.run, p.o.limited(), p.o.limit())
+	}
+	if p.o.tenants > 0 {
+		keys += "  tenant_header: " + tenantHeader + "\n"
+	}
+	return keys
 }
 
 func (p *process) forwardConfig() string {

@@ -174,6 +174,9 @@ func (r *run) record(w write) *kgo.Record {
 	if r.o.expires() && w.behind > w.delay {
 		rec.Headers = append(rec.Headers, text(overdueHeader, fmt.Sprint((w.behind-w.delay).Milliseconds())))
 	}
+	if r.o.tenants > 0 {
+		rec.Headers = append(rec.Headers, text(tenantHeader, strconv.Itoa(w.first%r.o.tenants)))
+	}
 	if w.added {
 		rec.Topic = r.addedSource()
 	}

@@ -23,6 +23,7 @@ const (
 	unnumbered = -1
 	// numberHeader has the run's id and the record's number. A null or empty value could not identify its record.
 	numberHeader = "n"
+	tenantHeader = "tenant"
 )
 
 type topicPartition struct {
@@ -63,6 +64,10 @@ func (r *run) readTargets(ctx context.Context, want map[int]sourceRecord, deadli
 	defer cancel()
 	got = make(map[int][]arrived, missing)
 	last := time.Now()
+	isolation := kgo.ReadCommitted()
+	if r.o.delivery == atLeastOnce {
+		isolation = kgo.ReadUncommitted() // Java's default
+	}
 	err = r.consume(ctx, topics, func(rec *kgo.Record) {
 		if p := (topicPartition{rec.Topic, rec.Partition}); rec.Offset+1 >= ends[p] {
 			delete(ends, p)
@@ -79,12 +84,12 @@ func (r *run) readTargets(ctx context.Context, want map[int]sourceRecord, deadli
 	}, func() bool {
 		complete := missing == 0 && time.Since(time.UnixMilli(lastCancelled)) > quiet
 		return len(ends) == 0 && time.Since(last) > quiet && (complete || time.Now().After(deadline))
-	}, kgo.KeepControlRecords())
+	}, kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation))
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 		return nil, nil, fmt.Errorf("read the targets: %w", err)
 	}
 	for p, end := range ends {
-		unread = append(unread, fmt.Sprintf("%v cannot be read up to %d with read_committed", p, end))
+		unread = append(unread, fmt.Sprintf("%v cannot be read up to %d", p, end))
 	}
 	for _, copies := range got {
 		slices.SortStableFunc(copies, func(a, b arrived) int { return cmp.Compare(a.at, b.at) })
@@ -112,11 +117,13 @@ func (r *run) ends(ctx context.Context, topics []string) (map[topicPartition]int
 	return ends, nil
 }
 
-// consume reads topics from their start with read_committed, until done returns true or ctx ends.
+// consume reads topics from their start with read_committed unless opts say otherwise, until done returns true or ctx ends.
 func (r *run) consume(ctx context.Context, topics []string, each func(*kgo.Record), done func() bool, opts ...kgo.Opt) error {
 	// Fetch rarely and in bulk, to leave the CPU to the brokers and the schedulers.
-	c, err := r.connect(append(opts, kgo.ConsumeTopics(topics...), kgo.FetchMinBytes(256<<10), kgo.FetchMaxWait(200*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	c, err := r.connect(append([]kgo.Opt{
+		kgo.ConsumeTopics(topics...), kgo.FetchMinBytes(256 << 10), kgo.FetchMaxWait(200 * time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	}, opts...)...)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,8 @@ type rules struct {
 	kills      []time.Time // for each SIGKILL, a time just before it and one just after it
 	sends      lastSends
 	commits    commitTimes
+	warnings   warnings
+	pause      time.Duration // how long a killed process stays away
 	window     time.Duration // how long before a kill a record may be uncommitted if commits are on time
 	murmur     func(key []byte, partitions int32) int32
 	partitions int32
@@ -68,6 +70,8 @@ type Result struct {
 	MaxMS      int64 `json:"late_max_ms"`
 	Exits      int   `json:"bad_exits"` // processes that crashed, or did not exit cleanly after SIGTERM
 	Seed       uint64
+
+	Excuses map[string]int `json:"excuses,omitempty"` // the allowed duplicates, by cause
 
 	Named         int `json:"named"`                  // records with a delay-name, including replacements
 	Cancelled     int `json:"cancelled_in_time"`      // cancelled or replaced before the due time
@@ -125,6 +129,9 @@ func (v Result) String() string {
 	if v.Named > 0 {
 		cancels = fmt.Sprintf("named=%d delivered=%d cancelled=%d close_calls=%d revived=%d cancelled_late=%d too_late=%d leaked=%d unfinished=%d ",
 			v.Named, v.Delivered, v.Cancelled, v.CloseCalls, v.Revived, v.CancelledLate, v.TooLate, v.Leaked, v.Unfinished)
+	}
+	if v.Allowed > 0 {
+		cancels += fmt.Sprintf("excuses=%v ", v.Excuses)
 	}
 	if v.Copies > 0 {
 		cancels += fmt.Sprintf("copies=%d outlived=%d oldest_carried=%dms ", v.Copies, v.Outlived, v.OldestMS)
@@ -222,7 +229,7 @@ func (v *Result) record(n int, w sourceRecord, copies []arrived, r rules) {
 	for i, c := range copies {
 		v.checkDelivery(n, w.asDelivered(c), c, r)
 		if i > 0 {
-			v.checkDuplicate(n, topicPartition{w.record.Topic, w.partition}, copies[0], c, r)
+			v.checkDuplicate(n, w, copies[i-1], c, r)
 		}
 	}
 }
@@ -264,37 +271,23 @@ func (v *Result) checkDelivery(n int, w sourceRecord, c arrived, r rules) {
 }
 
 // checkDuplicate checks that a repeated delivery of record n is allowed. Both deliveries must have the same delay-id, and an
-// injected fault must have come soon enough after the first to prevent its commit. A graceful stop does not count as a fault.
-func (v *Result) checkDuplicate(n int, from topicPartition, first, c arrived, r rules) {
+// injected fault must excuse the second. A graceful stop does not count as a fault.
+func (v *Result) checkDuplicate(n int, w sourceRecord, first, c arrived, r rules) {
 	// A record can expire before it is repeated. Its dead letter has no delay-id.
 	if first.deadLetter() == c.deadLetter() && value(first.record, "delay-id") != value(c.record, "delay-id") {
 		v.fault(&v.OtherID, "record %d came again with another delay-id", n)
 		return
 	}
-	if r.repeatable(from, first, c.at) {
-		v.Allowed++
+	excuse := r.excuse(w, first, c)
+	if excuse == "" {
+		v.fault(&v.Forbidden, "record %d came again; its first copy is of %s", n, clock(first.at))
 		return
 	}
-	v.fault(&v.Forbidden, "record %d came again; its first copy is of %s", n, clock(first.at))
-}
-
-// repeatable reports whether an injected fault explains a duplicate, because it may have kept the first delivery from being
-// committed. The parameter again is the time of the duplicate, in epoch ms.
-func (r rules) repeatable(from topicPartition, first arrived, again int64) bool {
-	at := time.UnixMilli(first.at)
-	for _, o := range r.outages {
-		if at.Before(o.to.Add(recovery)) && again >= o.from.UnixMilli() {
-			return true
-		}
+	if v.Excuses == nil {
+		v.Excuses = map[string]int{}
 	}
-	for _, k := range r.kills {
-		justBefore := !at.Before(k.Add(-r.window)) && !at.After(k)
-		uncommitted := justBefore || r.commits.missed(from, at, k)
-		if uncommitted || r.sends.inFlight(first, k) {
-			return true
-		}
-	}
-	return false
+	v.Excuses[excuse]++
+	v.Allowed++
 }
 
 // setAsideAfter is how long named records wait for a search before unnamed ones pass them.
@@ -310,6 +303,8 @@ func (v *Result) order(want map[int]sourceRecord, got map[int][]arrived) {
 		due   int64
 		topic string
 		to    int32
+		// Tenants take turns, so only the records of one tenant have an order.
+		tenant string
 	}
 	type pair struct {
 		source, target, at int64
@@ -318,7 +313,7 @@ func (v *Result) order(want map[int]sourceRecord, got map[int][]arrived) {
 	lines := map[line][]pair{}
 	for n, w := range want {
 		if c := got[n]; len(c) > 0 && w.record.Key != nil && len(w.copies) == 0 && !c[0].deadLetter() {
-			l := line{topicPartition{w.record.Topic, w.partition}, w.due, c[0].topic, c[0].partition}
+			l := line{topicPartition{w.record.Topic, w.partition}, w.due, c[0].topic, c[0].partition, value(w.record, tenantHeader)}
 			lines[l] = append(lines[l], pair{w.offset, c[0].offset, c[0].at, has(w.record, nameHeader)})
 		}
 	}

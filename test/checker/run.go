@@ -74,7 +74,7 @@ func (r *run) seeds() []string {
 
 func (r *run) sources() []string {
 	sources := []string{r.source()}
-	if r.o.retries > 0 {
+	if r.o.retries > 0 || r.o.init {
 		sources = append(sources, r.retrySource())
 	}
 	if r.o.rolls > 0 {
@@ -241,6 +241,10 @@ func (r *run) execute(ctx context.Context) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
+		rules.warnings, err = r.readWarnings()
+		if err != nil {
+			return Result{}, err
+		}
 	}
 	v := judge(want, got, rules)
 	v.Replaced = written - len(want)
@@ -266,7 +270,7 @@ func (r *run) execute(ctx context.Context) (Result, error) {
 }
 
 func (r *run) rules() rules {
-	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions, dlq: r.deadLetters()}
+	rules := rules{window: r.o.commitInterval + time.Second, pause: r.o.pause, murmur: javaPartition, partitions: targetPartitions, dlq: r.deadLetters()}
 	if r.o.attach != "" {
 		rules.partitions = int32(r.o.partitions)
 	}

@@ -33,14 +33,14 @@ func TestCheckerCountsDeliveredCopiesWhoseOriginalKafkaDeleted(t *testing.T) {
 	require.Regexp(t, `delay-id a-delay/1/0/1790000000000, .*copied to 7 .*original deleted`, v.details)
 }
 
-func TestCheckerAllowsDuplicatesOnlyAfterFaultInAtLeastOnce(t *testing.T) {
+func TestCheckerAllowsDuplicatesOnlyAfterOutageInAtLeastOnce(t *testing.T) {
 	w, c := good(1)
 	for name, tc := range map[string]struct {
 		o       options
 		killed  bool
 		allowed bool
 	}{
-		"at-least-once after a kill":   {options{delivery: atLeastOnce}, true, true},
+		"at-least-once after a kill":   {options{delivery: atLeastOnce}, true, false},
 		"at-least-once with cuts":      {options{delivery: atLeastOnce, cuts: 1}, false, true},
 		"at-least-once without faults": {options{delivery: atLeastOnce}, false, false},
 		"exactly-once":                 {options{delivery: exactlyOnce, cuts: 1, freezes: 1, restarts: 1}, true, false},

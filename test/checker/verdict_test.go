@@ -48,7 +48,7 @@ func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 			*c = append(*c, (*c)[0])
 			kill = time.UnixMilli(w.due + 2001)
 		}, func(v Result) int { return v.Forbidden }},
-		"a copy just before a kill": {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, (*c)[0]) }, nil},
+		"a copy just before a kill": {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, (*c)[0]) }, func(v Result) int { return v.Forbidden }},
 		"a copy with another id":    {func(_ *sourceRecord, c *[]arrived) { *c = append(*c, other((*c)[0])) }, func(v Result) int { return v.OtherID }},
 	}
 	for name, tc := range cases {
@@ -70,7 +70,7 @@ func TestCheckerDetectsEachKindOfViolation(t *testing.T) {
 	}
 }
 
-// On a busy machine commits are late, so a kill repeats more than the records of the last two seconds.
+// On a busy machine commits are late, so a kill and an incomplete search repeat more than the records of the last two seconds.
 func TestCheckerWidensDuplicateWindowOnlyIfCommitsWereSlow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		commits []time.Duration // after the first delivery
@@ -86,10 +86,13 @@ func TestCheckerWidensDuplicateWindowOnlyIfCommitsWereSlow(t *testing.T) {
 			w, c := good(1)
 			sent, from := time.UnixMilli(c.at), topicPartition{w.record.Topic, w.partition}
 			r := rules{kills: []time.Time{sent.Add(tc.kill)}, commits: commitTimes{}, window: 2 * time.Second, murmur: javaPartition, partitions: 3}
+			r.warnings.incompleteSearches = []warning{{r.kills[0], c.topic}}
+			again := c
+			again.at = r.kills[0].UnixMilli()
 			for _, after := range tc.commits {
 				r.commits[from] = append(r.commits[from], sent.Add(after))
 			}
-			v := judge(map[int]sourceRecord{1: w}, map[int][]arrived{1: {c, c}}, r)
+			v := judge(map[int]sourceRecord{1: w}, map[int][]arrived{1: {c, again}}, r)
 			require.Equal(t, tc.allowed, v.Kept(), v)
 		})
 	}

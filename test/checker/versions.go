@@ -156,7 +156,7 @@ func (v *Result) checkChanges(n int, w sourceRecord, copies []arrived, r rules) 
 			v.fault(&v.Undone, "record %d arrived with the due time of a change that was reported as %s", n, w.versions[sent].outcome)
 		case sent >= current:
 			arrivedAsConfirmed = true
-		case !r.repeatable(topicPartition{w.record.Topic, w.partition}, c, max(copies[len(copies)-1].at, w.cancelledAt())):
+		case !r.uncommitted(topicPartition{w.record.Topic, w.partition}, c, max(copies[len(copies)-1].at, w.cancelledAt())):
 			v.fault(&v.Undone, "record %d arrived as due %s, but was rescheduled to %s", n, clock(w.versions[sent].due), clock(w.versions[current].due))
 		}
 	}

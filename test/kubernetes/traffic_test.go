@@ -37,7 +37,7 @@ func startTraffic(t *testing.T, topic, group string) *traffic {
 	return &traffic{t: t, process: p, input: input}
 }
 
-// kill sends SIGKILL to a pod's container. The checker then allows duplicates of what was just sent.
+// kill sends SIGKILL to a pod's container. The checker cannot read the pods' logs, so it then allows duplicates of what was just sent.
 func (c *traffic) kill(p pod) {
 	c.t.Helper()
 	id := strings.TrimPrefix(p.Status.ContainerStatuses[0].ContainerID, "containerd://")

@@ -217,18 +217,23 @@ func hash(s string) uint64 {
 	return h.Sum64()
 }
 
-// checkDuplicates requires a permitted cause for each duplicate. After a SIGKILL, records sent since the last
-// commit may repeat. A process that stopped during an outage may repeat its unanswered sends, whose count nobody
+// checkDuplicates requires a permitted cause for each duplicate. After a SIGKILL, only records that were in flight
+// may repeat, or, if a search was incomplete, those sent since the last commit.
+// A process that stopped during an outage may repeat its unanswered sends, whose count nobody
 // could read. A partition that moves in a slow rebalance may repeat its last chunk. Any other duplicate must have
 // been counted as in doubt.
-func (l *ledger) checkDuplicates(t *testing.T, kills []time.Time, unanswered, rebalances []span, doubts float64) {
+func (l *ledger) checkDuplicates(t *testing.T, kills []time.Time, incomplete bool, unanswered, rebalances []span, doubts float64) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	allowed, stopped, moved, others := 0, 0, 0, []duplicate{}
 	for _, c := range l.copies {
 		if slices.ContainsFunc(kills, func(k time.Time) bool {
-			return c.first >= k.Add(-commitInterval-time.Second).UnixMilli() && c.first <= k.Add(time.Second).UnixMilli()
+			from := k
+			if incomplete {
+				from = k.Add(-commitInterval - time.Second)
+			}
+			return c.first >= from.UnixMilli() && c.first <= k.Add(time.Second).UnixMilli()
 		}) {
 			allowed++
 			continue

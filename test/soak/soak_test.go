@@ -347,7 +347,11 @@ func (s *soak) judge() {
 	for _, p := range s.all {
 		doubts, peak = doubts+p.doubts, max(peak, p.peak)
 	}
-	s.ledger.checkDuplicates(t, s.kills, s.doubtful, s.rebalances, doubts)
+	incomplete := slices.ContainsFunc(s.all, func(p *process) bool {
+		log, _ := os.ReadFile(p.child.LogFile()) // The visitor may never have started.
+		return strings.Contains(string(log), "the search of a target after a crash is incomplete")
+	})
+	s.ledger.checkDuplicates(t, s.kills, incomplete, s.doubtful, s.rebalances, doubts)
 	t.Logf("%d MiB resident at the most, %d are stated", peak>>20, documented)
 	s.requireNoGrowth("resident memory", 16<<20, func(x sample) float64 { return x.resident })
 	s.requireNoGrowth("goroutines", 50, func(x sample) float64 { return x.goroutines })
