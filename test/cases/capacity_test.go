@@ -46,13 +46,11 @@ func TestF41LargeBacklogStaysInBudget(t *testing.T) {
 	p.awaitRead("delay", reading)
 	loading.to = time.Now().UnixMilli()
 	busy := []span{loading}
-	var crashes []int64
 	for range 2 {
 		w.awaitShort(p)
 		p.staysWithin(budget, inFlight, partitions)
 		require.Greater(t, p.far("delay"), n/2, "most of this does not fit into the budget")
 		crash := time.Now().UnixMilli()
-		crashes = append(crashes, crash)
 		down := span{from: crash - 1000} // records due just before the crash may not have been sent
 		p.kill()
 		p = w.start(settings...)
@@ -67,8 +65,8 @@ func TestF41LargeBacklogStaysInBudget(t *testing.T) {
 	p.staysWithin(budget, inFlight, partitions)
 	require.Empty(t, p.status().Health.Degraded)
 
-	recs := firsts(t, w.all("short"), crashes...)
-	require.Len(t, recs, sent, "lost")
+	recs := w.complete("short", sent, waitTimeout)
+	require.Len(t, copies(recs), sent, "lost")
 	all, quiet := late(t, recs), late(t, recs, busy...)
 	t.Logf("in all: %v; while nothing was read: %v", all, quiet)
 	require.Less(t, quiet.at(100), int64(slack))

@@ -204,26 +204,6 @@ func (l lateness) String() string {
 	return fmt.Sprintf("%d records late by %d ms at the median, p99 %d, at most %d", len(l), l.at(50), l.at(99), l.at(100))
 }
 
-// firsts returns each record's first delivery, and checks that only records sent shortly before a crash were repeated.
-func firsts(t *testing.T, recs []*kgo.Record, crashes ...int64) (first []*kgo.Record) {
-	t.Helper()
-	recs = slices.Clone(recs)
-	slices.SortStableFunc(recs, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
-	seen := make(map[string]int64, len(recs))
-	for _, r := range recs {
-		id := header(r, "delay-id")
-		at, again := seen[id]
-		if !again {
-			seen[id] = ms(r)
-			first = append(first, r)
-			continue
-		}
-		require.True(t, slices.ContainsFunc(crashes, func(c int64) bool { return at >= c-2000-slack && at <= c+slack }),
-			"%s came at %d and again at %d, and the crashes were at %v", id, at, ms(r), crashes)
-	}
-	return first
-}
-
 // millis formats a time as epoch ms, for a header.
 func millis(at time.Time) string { return strconv.FormatInt(at.UnixMilli(), 10) }
 

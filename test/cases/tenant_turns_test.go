@@ -95,9 +95,7 @@ func TestQuietTenantsPassCampaignAlsoAfterKill(t *testing.T) {
 		got.readUntil(func() bool { return len(got.seen) == l.asked("a") })
 		l.settle(partitions, 0, p)
 		l.finish(0, p)
-		if l.delivery == exactlyOnce {
-			require.Empty(t, l.duplicates())
-		}
+		require.Empty(t, l.duplicates())
 	})
 }
 
