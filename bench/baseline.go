@@ -57,6 +57,7 @@ func (b *bench) compareBursts(ctx context.Context, row string, named bool) {
 	s := b.withHalfLead().builds(ctx)
 	earlier, current := inPairs(s, func(b *bench, name string) burstRun { return b.burstAlone(ctx, "burst-"+name, burstKind{named: named}) })
 	s.compare(goal{atLeast: true}, row+": throughput", perSecond, per(current, burstRun.rate), per(earlier, burstRun.rate))
+	s.compare(goal{}, row+": CPU per record", microseconds, per(current, burstRun.cpuPerRecord), per(earlier, burstRun.cpuPerRecord))
 	reportFaults(b.report, row, slices.Concat(earlier, current)...)
 }
 

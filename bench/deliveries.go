@@ -53,13 +53,15 @@ func (c *cluster) read(ctx context.Context, topic string) deliveries {
 	return c.readWith(ctx, topic, dueOf)
 }
 
-// readWith returns all records of a topic, and calls due to get each record's due time.
+// readWith returns all records of a topic, except those of whileBusy, and calls due to get each record's due time.
 func (c *cluster) readWith(ctx context.Context, topic string, due func(*delay.Record) (int64, error)) (all deliveries) {
 	c.each(ctx, topic, func(r *delay.Record) {
 		if !r.AppendTime {
 			check(fmt.Errorf("%s does not use LogAppendTime", topic))
 		}
-		all = append(all, deliveryOf(r, must(due(r))))
+		if !isOthers(r) {
+			all = append(all, deliveryOf(r, must(due(r))))
+		}
 	})
 	return all
 }

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"delay-scheduler/config"
 	"delay-scheduler/internal/base/instance"
 )
 
@@ -36,6 +35,7 @@ var (
 type failoverKind struct {
 	fast        bool // group.fast_failover
 	exactlyOnce bool
+	busy        bool // another producer writes to the target, from killGap before the kill
 	replaced    bool // a member with another identity starts at once
 }
 
@@ -85,13 +85,7 @@ func (b *bench) failovers(ctx context.Context, name string, n int, kind failover
 		b.say("%s: %d members at %d/s", name, members, failoverRate)
 		return b.brief(time.Second).failoverOnce(ctx, kind)
 	})
-	forbidden := func(r failoverRun) int { return r.unexplained }
-	if kind.exactlyOnce {
-		forbidden = func(r failoverRun) int { return r.repeated }
-	}
-	b.report.zero(name+": early", sum(per(runs, func(r failoverRun) int { return r.early })))
-	b.report.zero(name+": lost", sum(per(runs, func(r failoverRun) int { return r.lost })))
-	b.report.zero(name+": duplicates beyond the guarantee", sum(per(runs, forbidden)))
+	reportFaults(b.report, name, runs...)
 	return runs
 }
 
@@ -113,9 +107,7 @@ func (b *bench) failoverOnce(ctx context.Context, kind failoverKind) (r failover
 		}
 	}, func(ctx context.Context) {
 		sent, killed := f.killDuringTraffic(ctx, kind, group)
-		judge = func(d deliveries) recoveryRun {
-			return judgeRecovery(d, sent, []int64{killed.UnixMilli()}, config.Default().Commit.Interval)
-		}
+		judge = func(d deliveries) recoveryRun { return judgeRecovery(d, sent, []int64{killed.UnixMilli()}) }
 		for deadline := time.Now().Add(timeoutFor(sent)); judge(delivered).lost > 0 && time.Now().Before(deadline); {
 			sleep(ctx, time.Second)
 			delivered = b.cluster.read(ctx, f.target)
@@ -126,8 +118,10 @@ func (b *bench) failoverOnce(ctx context.Context, kind failoverKind) (r failover
 	r.recoveryRun = judge(delivered)
 	dead, healthy := delivered.splitBySource(b.cluster.read(ctx, f.source), owned)
 	r.dead = judge(dead).worst[0]
+	r.onTimeAfter = judge(dead).onTimeAfter
 	r.healthy = judge(healthy).worst[0]
-	b.say("  max lateness: %.2f s in the dead member's partitions, %.2f s in the others; %d repeated", r.dead, r.healthy, r.repeated)
+	b.say("  max lateness: %.2f s in the dead member's partitions, %.2f s in the others; on time again after %.2f s; %d repeated",
+		r.dead, r.healthy, r.onTimeAfter[0], r.repeated)
 	if kind.exactlyOnce {
 		if due := len(delivered.latenessIn(window)); len(received) != due {
 			check(fmt.Errorf("the consumer received %d of the %d records that were due around and after the kill", len(received), due))
@@ -158,22 +152,25 @@ func (f *fixture) killDuringTraffic(ctx context.Context, kind failoverKind, grou
 			sent += b.pace(ctx, f.source, failoverRate, records.from(sent))
 		}
 	}, func(ctx context.Context) {
-		sleep(ctx, failoverLead+rand.N(time.Second)) // The kill comes at a random point between two commits.
-		victim, survivors := group[0], slices.Clone(group[1:])
-		killed = time.Now()
-		if kind.exactlyOnce {
-			killed = f.freezeInTransaction(ctx, victim)
-		}
-		victim.Kill()
-		victim.stopped = true
-		if kind.replaced {
-			f.reserveInstanceID()
-			survivors = append(survivors, f.startMember(kind, members+1))
-		}
-		for _, p := range survivors {
-			p.await(ctx, readyWait, slowPoll, "the takeover", func(s status) bool { return len(s.Partitions) == partitions/len(survivors) })
-		}
-		sleep(ctx, failoverTail)
+		sleep(ctx, failoverLead-killGap)
+		f.whileBusy(ctx, kind.busy, func(ctx context.Context) {
+			sleep(ctx, killGap+rand.N(time.Second)) // The kill comes at a random point between two commits.
+			victim, survivors := group[0], slices.Clone(group[1:])
+			killed = time.Now()
+			if kind.exactlyOnce {
+				killed = f.freezeInTransaction(ctx, victim)
+			}
+			victim.Kill()
+			victim.stopped = true
+			if kind.replaced {
+				f.reserveInstanceID()
+				survivors = append(survivors, f.startMember(kind, members+1))
+			}
+			for _, p := range survivors {
+				p.await(ctx, readyWait, slowPoll, "the takeover", func(s status) bool { return len(s.Partitions) == partitions/len(survivors) })
+			}
+			sleep(ctx, failoverTail)
+		})
 	})
 	return sent, killed
 }

@@ -67,7 +67,7 @@ func TestAllInvalidFlagsAreReported(t *testing.T) {
 func TestOnlyFlagExpandsScenarioGroupNameToItsScenarios(t *testing.T) {
 	o, err := parse([]string{"-only", "baseline,pause"}, io.Discard)
 	require.NoError(t, err)
-	require.Equal(t, []string{"baseline-burst", "baseline-steady", "baseline-named-burst", "baseline-named-steady", "baseline-restart", "baseline-idle", "baseline-replay", "pause"}, o.only)
+	require.Equal(t, []string{"baseline-burst", "baseline-steady", "baseline-named-burst", "baseline-named-steady", "baseline-restart", "baseline-recovery", "baseline-failover", "baseline-idle", "baseline-replay", "pause"}, o.only)
 
 	_, err = parse([]string{"-baseline", filepath.Join(t.TempDir(), "missing")}, io.Discard)
 	require.ErrorContains(t, err, "-baseline has to be a scheduler binary")

@@ -100,7 +100,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.StringVar(&brokers, "brokers", os.Getenv(testkafka.EnvBrokers), "bootstrap brokers, comma separated (default: start an Apache Kafka broker)")
 	f.StringVar(&o.bin, "bin", "", "scheduler binary (default: build it)")
 	f.StringVar(&o.baseline, "baseline", "", "earlier scheduler binary for the baseline measurements (default: build the last release)")
-	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, producer, restart, replay, scan, named-burst, exactly-once-burst, init-burst, init-exactly-once, carry, baseline, cancel and find, and of the dead letters of console; incident takes two fifths of it")
+	f.IntVar(&o.records, "n", 1_000_000, "record count for burst, killed-burst, producer, restart, replay, scan, named-burst, exactly-once-burst, init-burst, init-exactly-once, carry, baseline, cancel and find, and of the dead letters of console; incident takes two fifths of it")
 	f.IntVar(&o.far, "far", 10_000_000, "record count for restart-large, restart-mixed, skip, scattered, history, console and tenants-pending, and the larger one for find")
 	f.IntVar(&o.large, "large", 5_000_000, "record count for budget, named-memory and pause")
 	f.IntVar(&o.runs, "runs", 0, "runs per measurement (default: 31 for burst, 5 for other short ones, 1 for long ones)")
@@ -131,7 +131,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	o.brokers, o.only = list(brokers), list(only)
 	if i := slices.Index(o.only, "baseline"); i >= 0 {
 		o.only = slices.Replace(o.only, i, i+1, "baseline-burst", "baseline-steady", "baseline-named-burst", "baseline-named-steady",
-			"baseline-restart", "baseline-idle", "baseline-replay")
+			"baseline-restart", "baseline-recovery", "baseline-failover", "baseline-idle", "baseline-replay")
 	}
 	for name, group := range map[string][]measurement{
 		"reads": readsMeasurements(), "isolation": isolationMeasurements(), "incident": incidentMeasurements(), "init": initMeasurements,

@@ -1,15 +1,15 @@
 package main
 
 import (
+	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"delay-scheduler/config"
 )
 
-func TestLatenessAndDuplicatesAreAttributedToSchedulerKills(t *testing.T) {
+func TestLatenessIsAttributedToKillsAndEveryRepeatCounts(t *testing.T) {
 	r := judgeRecovery(deliveries{
 		{number: 0, due: 1000, appended: 9000}, // late before any kill
 		{number: 1, due: 5000, appended: 4999}, // early
@@ -19,8 +19,12 @@ func TestLatenessAndDuplicatesAreAttributedToSchedulerKills(t *testing.T) {
 		{number: 4, due: 15_000, appended: 15_001}, // committed long before the second kill
 		{number: 4, due: 15_000, appended: 20_200},
 		{number: 5, due: 19_990, appended: 21_490}, // late because of the second kill
-	}, 7, []int64{10_000, 20_000}, time.Second)
-	require.Equal(t, recoveryRun{worst: []float64{0.25, 1.5}, early: 1, lost: 1, repeated: 2, unexplained: 1}, r)
+		{number: 6, due: 10_001, appended: 10_003}, // sent by the dying process
+		{number: 7, due: 10_290, appended: 10_300}, // the first on time
+		{number: 8, due: 10_400, appended: 10_401},
+	}, 10, []int64{10_000, 20_000})
+	require.Equal(t, recoveryRun{worst: []float64{0.25, 1.5}, onTimeAfter: []float64{0.3, math.Inf(1)}, early: 1, lost: 1, repeated: 2}, r)
+	require.Equal(t, faults{early: 1, missing: 3}, r.found())
 }
 
 func TestRecoveryBenchmarkUsesDefaultConsumerGroupSettings(t *testing.T) {
