@@ -42,7 +42,7 @@ func (h *Handle) Metadata(ctx context.Context, topics ...string) (*Metadata, err
 	if err != nil {
 		return nil, err
 	}
-	return readMetadata(resp), nil
+	return ReadMetadata(resp), nil
 }
 
 // AskMetadata is like Metadata, for any request. The client learns its brokers from the response.
@@ -92,10 +92,11 @@ func (h *Handle) MetadataAt(ctx context.Context, addr, topic string) (*Metadata,
 	if err := h.Do(ctx, addr, max(LookupTimeout, h.Config.Net.DialTimeout), Call((*sarama.Broker).GetMetadata, req, &resp)); err != nil {
 		return nil, err
 	}
-	return readMetadata(resp), nil
+	return ReadMetadata(resp), nil
 }
 
-func readMetadata(resp *sarama.MetadataResponse) *Metadata {
+// ReadMetadata converts a response of AskMetadata.
+func ReadMetadata(resp *sarama.MetadataResponse) *Metadata {
 	m := &Metadata{
 		Controller: resp.ControllerID,
 		Brokers:    make(map[int32]string, len(resp.Brokers)),

@@ -16,6 +16,8 @@ const (
 	sampleBytes = windowBytes << 7
 )
 
+var sampleBuffers decodePool
+
 // Window is a short range of offsets that Sample reads.
 type Window struct {
 	connection.TopicPartition
@@ -81,7 +83,9 @@ func (w *Window) read(part *partitionData, limit int64, each func(*delay.Record)
 		return false, err
 	}
 	inWindow := func(first, _ int64) bool { return first < w.Below }
-	p := decodePage(w.Topic, w.Partition, w.From, part.withLimit(limit), inWindow, sampleBytes)
+	into := sampleBuffers.get()
+	defer sampleBuffers.put(into)
+	p := decodeInto(into, w.Topic, w.Partition, w.From, part.withLimit(limit), inWindow, sampleBytes)
 	if alone := w.bytes() == sampleBytes; alone && p.next == w.From && p.err == nil {
 		return false, errWithheld
 	}

@@ -57,15 +57,20 @@ type PartitionState struct {
 
 // DescribeTopics describes the named topics. A missing or forbidden topic has its own Err.
 func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string]TopicState, error) {
+	states, _, err := a.describeTopics(ctx, names)
+	return states, err
+}
+
+func (a *Admin) describeTopics(ctx context.Context, names []string) (map[string]TopicState, *sarama.MetadataResponse, error) {
 	states := make(map[string]TopicState, len(names))
 	if len(names) == 0 {
-		return states, nil // Kafka would read an empty list as all topics.
+		return states, nil, nil // Kafka would read an empty list as all topics.
 	}
 	req := sarama.NewMetadataRequest(a.handle.Config.Version, names)
 	req.IncludeTopicAuthorizedOperations = req.Version >= 8
 	resp, err := a.handle.AskMetadata(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("describe topics: %w", err)
+		return nil, nil, fmt.Errorf("describe topics: %w", err)
 	}
 	for _, t := range resp.Topics {
 		states[t.Name] = stateOf(t)
@@ -75,7 +80,7 @@ func (a *Admin) DescribeTopics(ctx context.Context, names ...string) (map[string
 			states[name] = TopicState{Err: connection.ErrUnknownTopic}
 		}
 	}
-	return states, nil
+	return states, resp, nil
 }
 
 func stateOf(t *sarama.TopicMetadata) TopicState {

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// A sample has two windows of sampleOffsets in up to samplePartitions: at the log's end, and in its middle, because the newest
-	// records may be another client's backfill.
-	samplePartitions, sampleOffsets = 8, 64
+	// A sample has two windows of windowOffsets in a partition: at the log's end, and in its middle, because the newest records
+	// may be another client's backfill. It takes partitions until it has sampleOffsets, so more of them if they are short.
+	windowOffsets, sampleOffsets = 64, 512
 	// maxSampledBatch leaves out batches that are larger when decompressed, because no memory is set aside for them.
 	maxSampledBatch = 8 << 20
 	// leaderTimeout keeps a broker that does not answer from using up the time of the others.
@@ -36,7 +36,7 @@ type Sampled struct {
 	Answered bool
 }
 
-// Sample calls each for up to about 1,000 committed records of each topic. The topics share requests. Where records are large, it
+// Sample calls each for up to about 500 committed records of each topic. The topics share requests. Where records are large, it
 // reads on only while each returns true. A record is valid only during the call.
 func (a *Admin) Sample(ctx context.Context, topics []string, each func(*delay.Record) (more bool)) map[string]*Sampled {
 	s := sample{Admin: a, results: map[string]*Sampled{}}
@@ -47,21 +47,23 @@ func (a *Admin) Sample(ctx context.Context, topics []string, each func(*delay.Re
 	bounds := s.bounds(ctx, readable)
 	ends := map[connection.TopicPartition]fetch.Window{}
 	middles := map[connection.TopicPartition]fetch.Window{}
-	taken := map[string]int{}
+	taken := map[string]int64{}
 	for _, p := range readable {
 		b, known := bounds[p]
+		length := b.Stable - b.Start
 		if known && taken[p.Topic] == 0 {
-			s.results[p.Topic].Answered = b.Start >= b.Stable
+			s.results[p.Topic].Answered = length <= 0
 		}
-		if b.Start >= b.Stable || taken[p.Topic] == samplePartitions {
+		switch middle := b.Start + length/2; {
+		case length <= 0 || taken[p.Topic] >= sampleOffsets:
 			continue
+		case length <= 2*windowOffsets:
+			ends[p] = fetch.Window{TopicPartition: p, From: b.Start, Below: b.Stable}
+		default:
+			ends[p] = fetch.Window{TopicPartition: p, From: b.Stable - windowOffsets, Below: b.Stable}
+			middles[p] = fetch.Window{TopicPartition: p, From: middle - windowOffsets, Below: middle}
 		}
-		taken[p.Topic]++
-		last := max(b.Start, b.Stable-sampleOffsets)
-		ends[p] = fetch.Window{TopicPartition: p, From: last, Below: b.Stable}
-		if middle := min((b.Start+b.Stable)/2, last); middle > b.Start {
-			middles[p] = fetch.Window{TopicPartition: p, From: max(b.Start, middle-sampleOffsets), Below: middle}
-		}
+		taken[p.Topic] += min(length, 2*windowOffsets)
 	}
 	s.read(ctx, ends, each)
 	s.read(ctx, middles, each) // These come last, because they may be in tiered storage.
@@ -82,8 +84,7 @@ func (s *sample) fail(p connection.TopicPartition, err error) {
 // describe returns the partitions that may be read, in order. It asks for the topics' operations, because a denied fetch would be
 // in the broker's authorizer log.
 func (s *sample) describe(ctx context.Context, topics []string) (readable []connection.TopicPartition) {
-	states, err := s.DescribeTopics(ctx, topics...)
-	var names []string
+	states, resp, err := s.describeTopics(ctx, topics)
 	for _, topic := range topics {
 		state := states[topic]
 		r := &Sampled{Partitions: int32(len(state.Partitions)), Err: cmp.Or(err, connection.Needs(state.Err, acl.Read, acl.Topic, topic))}
@@ -94,20 +95,12 @@ func (s *sample) describe(ctx context.Context, topics []string) (readable []conn
 		if r.Err != nil {
 			continue
 		}
-		names = append(names, topic)
 		for _, p := range state.Partitions {
 			readable = append(readable, connection.TopicPartition{Topic: topic, Partition: p.ID})
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	s.metadata, err = s.handle.Metadata(ctx, names...)
-	if err != nil {
-		for _, topic := range names {
-			s.results[topic].Err = fmt.Errorf("look up topic %s: %w", topic, err)
-		}
-		return nil
+	if resp != nil {
+		s.metadata = connection.ReadMetadata(resp)
 	}
 	return readable
 }

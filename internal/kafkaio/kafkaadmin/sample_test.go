@@ -26,23 +26,25 @@ func sampledOffsets(ctx context.Context, a *Admin, more bool, topics ...string) 
 }
 
 func window(below int64) (offsets []int64) {
-	for at := max(below-sampleOffsets, 0); at < below; at++ {
+	for at := max(below-windowOffsets, 0); at < below; at++ {
 		offsets = append(offsets, at)
 	}
 	return offsets
 }
 
-func TestSampleHasTheEndAndTheMiddleOfEightPartitions(t *testing.T) {
+func TestSampleHasTheEndAndTheMiddleOfSomePartitions(t *testing.T) {
 	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
 		long, short, empty, missing := testkafka.UniqueName(t), testkafka.UniqueName(t), testkafka.UniqueName(t), testkafka.UniqueName(t)
 		b.CreateTopic(long, 12, nil)
-		b.CreateTopic(short, 2, nil)
+		b.CreateTopic(short, 12, nil)
 		b.CreateTopic(empty, 3, nil)
-		want := map[connection.TopicPartition][]int64{{Topic: short, Partition: 1}: window(5)}
-		records := testkafka.Numbered(short, 1, 0, 5)
+		want := map[connection.TopicPartition][]int64{}
+		var records []*kgo.Record
 		for p := int32(2); p < 12; p++ {
 			records = append(records, testkafka.Numbered(long, p, 0, 300)...)
-			if p < 2+samplePartitions {
+			records = append(records, testkafka.Numbered(short, p, 0, 5)...)
+			want[connection.TopicPartition{Topic: short, Partition: p}] = window(5)
+			if p < 6 {
 				want[connection.TopicPartition{Topic: long, Partition: p}] = append(window(300), window(150)...)
 			}
 		}

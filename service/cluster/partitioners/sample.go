@@ -13,7 +13,7 @@ import (
 	"delay-scheduler/service/cluster/setup"
 )
 
-// Together is how many targets to pass to Sample at once. Each takes up to 24 KiB meanwhile.
+// Together is how many targets to pass to Sample at once. Each takes about 16 KiB meanwhile.
 const Together = 128
 
 // Sampler reads some records of topics, as kafkaadmin.Admin does.

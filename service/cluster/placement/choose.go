@@ -117,9 +117,8 @@ func (s *Sample) Choose(current delay.Partitioner) Choice {
 
 // otherKeys returns each key once for each partition that it is in.
 func (s *Sample) otherKeys() []hashed {
-	slices.SortFunc(s.others, func(a, b hashed) int {
-		return cmp.Or(slices.Compare(a.hashes[:], b.hashes[:]), cmp.Compare(a.partition, b.partition))
-	})
+	order := func(k hashed) int64 { return int64(k.hashes[delay.Murmur2])<<32 | int64(k.partition) }
+	slices.SortFunc(s.others, func(a, b hashed) int { return cmp.Compare(order(a), order(b)) })
 	s.others = slices.Compact(s.others)
 	return s.others
 }
