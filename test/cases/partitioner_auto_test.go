@@ -1,6 +1,7 @@
 package cases
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"hash/crc32"
@@ -164,6 +165,33 @@ func TestF60ReplayArrivesBesideItsOrder(t *testing.T) {
 	var replay struct{}
 	a.dlq(&replay, "replay", a.topic("a-dlq"), "--scan", "--again", "--yes")
 	a.requireOursPlaced("a", 200, 200, bySarama)
+}
+
+func TestStatusShowsMembersThatChoseDifferentPartitioners(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t, testkafka.Need(t))
+	w.createWith("delay", 2, testkafka.LogAppendTime())
+	w.create("dlq")
+	w.withOrders("a", 20, byLibrdkafka)
+	awaitGroup(t, []*process{w.start(), w.start()}, 2, 0)
+	timerIn := func(partition int32) *kgo.Record {
+		timer := w.later("a", 0)
+		timer.Key, timer.Partition = keyOfOrder(0), partition
+		return timer
+	}
+	testkafka.ProduceTo(t, w.broker, timerIn(0))
+	w.requireOursPlaced("a", 20, 1, byLibrdkafka)
+	for i := range 20 { // Only the second member sees these, until the first samples again.
+		w.produce(&kgo.Record{Topic: w.topic("a"), Key: keyOfOrder(100 + i)})
+	}
+	testkafka.ProduceTo(t, w.broker, timerIn(1))
+
+	var said []byte
+	require.Eventually(t, func() bool {
+		said, _ = w.scheduler("status").CombinedOutput()
+		return bytes.Contains(said, []byte("Members disagree on a target's partitioner"))
+	}, waitTimeout, 100*time.Millisecond, "%s", lazy(func() any { return string(said) }))
+	require.Regexp(t, `(?s)crc32\s+on.*murmur2\s+on`, string(said))
 }
 
 func TestTargetWithoutReadGetsMurmur2(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"delay-scheduler/delay"
 	"delay-scheduler/internal/kafkaio/connection"
@@ -117,4 +118,22 @@ func TestSampleLeavesOutPartitionsWithoutLeader(t *testing.T) {
 		require.ErrorContains(t, results[topic].Err, topic+"/0")
 		require.Equal(t, answered, results[topic].Answered)
 	}
+}
+
+func TestSampleFetchesAgainAfterAQuotaRefusedIt(t *testing.T) {
+	fake := testkafka.Fake(t, kfake.NumBrokers(1))
+	fake.CreateTopic("orders", 1, nil)
+	testkafka.WriteBatch(t, fake, testkafka.Numbered("orders", 0, 0, 5)...)
+	for range 2 {
+		fake.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			resp := req.ResponseKind().(*kmsg.FetchResponse)
+			resp.ThrottleMillis = 10
+			return resp, nil, true
+		})
+	}
+
+	got, results := sampledOffsets(t.Context(), startAdmin(t, fake), true, "orders")
+
+	require.NoError(t, results["orders"].Err)
+	require.Equal(t, window(5), got[connection.TopicPartition{Topic: "orders"}])
 }
