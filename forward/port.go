@@ -261,15 +261,13 @@ func (p *Port) EachInFlight(report func(offset int64)) {
 	p.eachDelivery(func(s *delivery) { report(s.entry.Offset) })
 }
 
-// InFlightSince returns when the oldest of those entries was sent to its target, in epoch ms, or now if that is earlier.
-func (p *Port) InFlightSince(now int64) int64 {
-	since := now
+// EachSendTime calls report with the time at which each of those entries was sent to its target, in epoch ms. It leaves out dead letters.
+func (p *Port) EachSendTime(report func(at int64)) {
 	p.eachDelivery(func(s *delivery) {
 		if s.sentAt != 0 {
-			since = min(since, s.sentAt)
+			report(s.sentAt)
 		}
 	})
-	return since
 }
 
 func (p *Port) eachDelivery(visit func(*delivery)) {

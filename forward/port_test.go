@@ -237,14 +237,18 @@ func TestRecordStaysInFlightUntilItsOutcomeIsCollected(t *testing.T) {
 		p.Expect("orders")
 		pass(time.Second)
 		sentAt := w.f.now().UnixMilli()
+		sendTimes := func() (all []int64) {
+			p.EachSendTime(func(at int64) { all = append(all, at) })
+			return all
+		}
 		require.Equal(t, 2, p.Send("orders", entries(4, 2, 5)))
 		require.ElementsMatch(t, []int64{4, 5}, listed())
-		require.Equal(t, sentAt, p.InFlightSince(sentAt+1))
+		require.Equal(t, []int64{sentAt, sentAt}, sendTimes())
 		pass(time.Second)
 		require.ElementsMatch(t, []int64{4, 5}, listed())
-		require.Equal(t, sentAt, p.InFlightSince(sentAt+1000))
+		require.Equal(t, []int64{sentAt, sentAt}, sendTimes())
 		p.Drain(func(bucket.Entry, delay.Outcome) {})
-		require.Equal(t, sentAt+1000, p.InFlightSince(sentAt+1000))
+		require.Empty(t, sendTimes())
 		require.Empty(t, listed())
 	})
 }

@@ -33,8 +33,8 @@ type Port interface {
 	InFlight() int
 	// EachInFlight reports the offsets of those entries.
 	EachInFlight(func(offset int64))
-	// InFlightSince returns when the oldest of those entries was sent to its target, in epoch ms, or now if that is earlier.
-	InFlightSince(now int64) int64
+	// EachSendTime reports when those entries were sent to their targets, in epoch ms. It leaves out dead letters.
+	EachSendTime(func(at int64))
 	// Held counts the entries in flight that wait for an unavailable dead-letter topic. The caller must not let them block other
 	// records.
 	Held() int

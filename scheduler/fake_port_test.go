@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -149,10 +148,11 @@ func (p *fakePort) EachInFlight(report func(int64)) {
 	}
 }
 
-// InFlightSince implements Port.
-func (p *fakePort) InFlightSince(now int64) int64 {
-	p.EachInFlight(func(offset int64) { now = min(now, cmp.Or(p.sentAt[offset], now)) })
-	return now
+// EachSendTime implements Port.
+func (p *fakePort) EachSendTime(report func(int64)) {
+	for _, at := range p.sentAt {
+		report(at)
+	}
 }
 
 // Parked implements Port. The fake tells that a target refuses records only when it is offered some.

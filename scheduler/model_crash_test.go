@@ -16,7 +16,7 @@ import (
 )
 
 // crashModel crashes a scheduler whose commits and searches work. It judges by the targets alone: each written value arrives, and
-// only once unless it has waited through as many crashes as a commit has periods.
+// only once unless it has waited through as many more crashes as a commit has periods, or was released after such a crash.
 type crashModel struct {
 	*harness
 
@@ -126,16 +126,18 @@ func (m *crashModel) crashFor(down time.Duration) {
 }
 
 func (m *crashModel) judge() {
-	arrived := map[string]time.Time{}
+	arrived := map[string]sent{}
 	for _, s := range m.out.all() {
 		value := string(s.message.Value())
 		require.NotEqual(m.t, "dlq", s.target)
 		require.GreaterOrEqual(m.t, s.at.UnixMilli(), m.due[value], "%s is early", value)
 		if first, again := arrived[value]; again {
-			between := slices.DeleteFunc(slices.Clone(m.crashes), func(at time.Time) bool { return at.Before(first) || at.After(s.at) })
-			require.Greater(m.t, len(between), offset.MaxPeriods, "%s is sent at %v and %v", value, first, s.at)
+			between := slices.DeleteFunc(slices.Clone(m.crashes), func(at time.Time) bool { return at.Before(first.at) || at.After(s.at) })
+			releasedSince := len(between) > 0 && s.due != first.due && s.due >= between[0].UnixMilli()
+			require.True(m.t, releasedSince || len(between) > offset.MaxPeriods, "%s is sent at %v (offset %d, due %d) and %v (offset %d, due %d); crashes: %v",
+				value, first.at, first.offset, first.due, s.at, s.offset, s.due, between)
 		}
-		arrived[value] = s.at
+		arrived[value] = s
 	}
 	require.Len(m.t, arrived, len(m.written))
 	require.Zero(m.t, m.s.parts.Budget.Used())

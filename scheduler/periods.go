@@ -13,20 +13,48 @@ import (
 // maxAnnounceWait is how long records wait for a commit with their period. One that is slower counts as failing.
 const maxAnnounceWait = 500 * time.Millisecond
 
+// stuckSend is the age, in ms, from which unanswered sends get a period of their own. Otherwise one failing target would make the next
+// owner read all targets since its failure.
+const stuckSend = 5 * second
+
 // periods is a committer's state for the periods of its commits.
 type periods struct {
 	enabled    bool
-	assignedAt int64           // epoch ms
-	inherited  []offset.Period // of earlier owners; they stay in every commit until their records are complete
-	waitsSince time.Duration   // boot time since which records wait for a commit with their period; never: none do
-	wanted     bool            // the next commit cannot wait
-	dropped    bool            // the last commit had no room for its periods
+	assigned   coverage      // of the commit from which the partition started, if this owner repeats it
+	waitsSince time.Duration // boot time since which records wait for a commit with their period; never: none do
+	wanted     bool          // the next commit cannot wait
+	dropped    bool          // the last commit had no room for its periods
 }
 
-// coverage is what a commit says about the records that it does not list.
+// coverage says when the records that a commit does not list may have been sent.
 type coverage struct {
-	unlistedFrom int64 // it lists what was sent before this time, in epoch ms
-	final        bool  // it lists everything, and nothing is sent after it
+	earlier []offset.Period // of earlier owners, and of stuck sends
+	from    int64           // when the commit's own period begins, in epoch ms
+	final   bool            // it has no period of its own, because nothing is in flight or sent after it
+}
+
+// currentCoverage returns the coverage of a commit that lists every completed record.
+func (p *partition) currentCoverage() coverage {
+	now := p.clock.Now().UnixMilli()
+	c := coverage{from: now}
+	if !p.committer.periods.enabled {
+		return c
+	}
+	if r := p.sender.readback; r != nil {
+		c.earlier = r.periods
+	}
+	stuck := offset.Period{From: now}
+	p.port.EachSendTime(func(at int64) {
+		if at > now-stuckSend {
+			c.from = min(c.from, at)
+			return
+		}
+		stuck = offset.Period{From: min(stuck.From, at), Until: max(stuck.Until, at+1)}
+	})
+	if stuck.Until != 0 {
+		c.earlier = appendPeriod(c.earlier, stuck)
+	}
+	return c
 }
 
 // room returns how long a commit should be without its periods.
@@ -44,10 +72,10 @@ func (c *committer) addPeriods(commit *sentCommit) (metadata string, announces b
 	if !c.periods.enabled || offset.Version(commit.metadata) == 0 {
 		return commit.metadata, false
 	}
-	all := c.periods.inherited
+	all := commit.earlier
 	if !commit.final {
 		now := c.clock.Now().UnixMilli() // The clock may have stepped back.
-		all = appendPeriod(all, offset.Period{From: min(commit.unlistedFrom, now), Until: now + c.lease.term().Milliseconds()})
+		all = appendPeriod(all, offset.Period{From: min(commit.from, now), Until: now + c.lease.term().Milliseconds()})
 	}
 	metadata = offset.WithPeriods(commit.metadata, all)
 	if len(metadata) > c.limit { // Progress comes first.

@@ -159,3 +159,60 @@ func TestCommitThatNeedsItsWholeLimitDropsItsPeriodsAndSaysSo(t *testing.T) {
 		require.Zero(t, w.s.RepeatRisks())
 	})
 }
+
+func TestCleanRebalanceOfAnEmptyPartitionLeavesNoPeriod(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.topic.add("a", 0)
+		w.start()
+		w.after(2500 * time.Millisecond)
+		w.rebalanceGroup(5*time.Second, false)
+		require.Empty(t, w.periods())
+	})
+}
+
+func TestStuckSendDoesNotLengthenTheSearchOfOtherTargets(t *testing.T) {
+	withHarness(t, func(t *testing.T, w *harness) {
+		w.out.slow["b"] = time.Hour
+		w.start()
+		w.topic.add("b", 0)
+		w.after(10 * time.Minute)
+		w.topic.add("a", 0)
+		w.after(time.Millisecond)
+		w.topic.add("a", 0)
+		w.after(10 * time.Millisecond)
+		w.crash()
+		w.start()
+		w.after(2 * time.Second)
+		w.once(3)
+		for _, read := range w.targets.reads {
+			require.LessOrEqual(t, read.Until-read.From, int64(6*second), read.target)
+		}
+	})
+}
+
+// A commit that waits for the progress topic is older than the records that were left out meanwhile.
+func TestInheritedPeriodStaysUntilACommitListsItsRecords(t *testing.T) {
+	slow(t)
+	for _, takes := range []time.Duration{700 * time.Millisecond, 2600 * time.Millisecond} {
+		withHarness(t, func(_ *testing.T, w *harness) {
+			w.metadataLimit = 1024
+			w.progress.latency = 800 * time.Millisecond
+			w.group.answerAfter = 10 * time.Millisecond
+			w.targets.takes = takes
+			w.scatter(60_000, 2*time.Second, 12*time.Second)
+			w.start()
+			w.after(4 * time.Second)
+			w.crash()
+			inherited := w.periods()[0].From
+			w.after(time.Second)
+			w.start()
+			for w.periods()[0].From <= inherited {
+				w.after(5 * time.Millisecond)
+			}
+			w.crash()
+			w.start()
+			w.after(time.Minute)
+			w.once(60_000)
+		})
+	}
+}

@@ -20,7 +20,6 @@ const (
 type shortWait struct {
 	*scope
 
-	survey *survey
 	began  instant       // some lane has waited in every turn since then
 	wakeAt time.Duration // never: no lane waits
 }
@@ -66,8 +65,14 @@ func (w *shortWait) urgent(store *pendingstore.Store, l *pendingstore.Lane, batc
 	for i := range batch {
 		consider(i+1, batch[i].Due, w.deadline(batch[i]))
 	}
-	if store.HasDueBehind(l, len(batch)) { // Their deadlines may not be in memory.
-		consider(len(batch), 0, min(w.survey.nextNamedExpiry(now), w.survey.nextUnnamedExpiry(now)))
+	if !store.HasDueBehind(l, len(batch)) {
+		return n, next
 	}
+	// The records behind the batch are due no earlier, so only their headers can give them an earlier deadline.
+	last := batch[len(batch)-1]
+	if w.deadline(last) < now {
+		return len(batch), next
+	}
+	consider(len(batch), last.Due, l.NextExpiry(last.Due, now))
 	return n, next
 }

@@ -160,7 +160,7 @@ func (p *loopPort) EachInFlight(report func(int64)) {
 	}
 }
 
-func (*loopPort) InFlightSince(now int64) int64 { return now }
+func (*loopPort) EachSendTime(func(int64)) {}
 
 func (p *loopPort) Send(_ string, e []bucket.Entry) int { return p.SendDeadLetters(e) }
 func (p *loopPort) SendPart(_ string, _ delay.Part, e []bucket.Entry) int {

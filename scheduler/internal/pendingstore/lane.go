@@ -28,15 +28,16 @@ type Lane struct {
 	// Parked reports in the same way whether the forwarder has found the target failing. It is nil if that cannot be known.
 	Parked func() bool
 
-	id       uint32
-	hash     uint64 // identifies the lane in commits
-	pending  int    // records in any state
-	due      int    // records that are ready, refetching, evicted or in flight
-	inFlight int
-	missing  int   // due records that wait for their payloads in the refetchSet
-	soonest  int64 // earliest due time among the records added since Store.Announce last handled this lane; used to prefetch metadata
-	active   bool  // the lane is in backlog.active, the list of lanes with queued records
-	paused   bool  // the target is paused, so the index keeps the lane's records apart, without payloads
+	id          uint32
+	hash        uint64 // identifies the lane in commits
+	pending     int    // records in any state
+	due         int    // records that are ready, refetching, evicted or in flight
+	inFlight    int
+	missing     int   // due records that wait for their payloads in the refetchSet
+	soonest     int64 // earliest due time among the records added since Store.Announce last handled this lane; used to prefetch metadata
+	announcedAt int64 // when Store.Announce last handled this lane, in epoch ms
+	active      bool  // the lane is in backlog.active, the list of lanes with queued records
+	paused      bool  // the target is paused, so the index keeps the lane's records apart, without payloads
 
 	// Partitioner must be the one that the forwarder uses for the target.
 	Partitioner delay.Partitioner
@@ -54,6 +55,7 @@ type Lane struct {
 
 	indexedFrom int64 // none of the lane's records in the index is due earlier
 
+	expiries   expiries
 	delivery   deliveryRate
 	recordSize float64 // the approximate average of the pending records, in bytes
 
@@ -155,6 +157,31 @@ func (l *Lane) removePending(due int64) {
 	if l.overdue.includes(due) {
 		l.overdue.records--
 	}
+}
+
+// expiries summarises the deadlines in the headers of a lane's records, past and present. Times are in epoch ms. It is zero if there are none.
+type expiries struct {
+	first, last int64
+	slack       int64 // the least time from a due time to its deadline
+}
+
+func (e *expiries) add(other expiries) {
+	switch {
+	case e.last == 0:
+		*e = other
+	case other.last != 0:
+		*e = expiries{first: min(e.first, other.first), last: max(e.last, other.last), slack: min(e.slack, other.slack)}
+	}
+}
+
+// NextExpiry returns a time, not before now, until which no header lets a record expire that is due from due on and has not expired yet.
+func (l *Lane) NextExpiry(due, now int64) int64 {
+	_, home := l.Tenant()
+	e := home.expiries
+	if e.last < now {
+		return math.MaxInt64
+	}
+	return max(e.first, due+e.slack, now)
 }
 
 // recordCost estimates the memory that one of the lane's records takes with its payload.

@@ -32,6 +32,7 @@ func (b *backlog) divert(l *Lane, next []bucket.Entry, laneOf func(bucket.Entry)
 		if l.wasReturned(e) {
 			to.noteReturned(e.Key())
 		}
+		to.expiries.add(l.expiries)
 		to.addPending(len(e.Message))
 		to.due++
 		e.Lane = to.id

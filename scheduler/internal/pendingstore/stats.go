@@ -158,6 +158,7 @@ func (s *Store) Announce(expect func(target string)) {
 	if len(s.due.lanes.byID) > maxAnnounceLanes {
 		return
 	}
+	s.findSoonest()
 	for _, l := range s.due.lanes.byID {
 		if l == nil || l.DLQ || l.soonest > s.now+announceAhead.Milliseconds() {
 			continue
@@ -166,7 +167,23 @@ func (s *Store) Announce(expect func(target string)) {
 			expect(l.Target)
 		}
 		l.soonest = math.MaxInt64
+		l.announcedAt = s.now
 	}
+}
+
+// findSoonest samples the next due records, once a second, for lanes that were last announced for an earlier record long ago.
+func (s *Store) findSoonest() {
+	const again, sampled = time.Minute, 64
+	if s.due.boot < s.announceAt {
+		return
+	}
+	s.announceAt = s.due.boot + time.Second
+	from := s.now - s.now%1000 + 1000
+	s.index.Sample(bucket.Sampler{From: from, To: from + announceAhead.Milliseconds(), Limit: sampled, Record: func(e bucket.Entry, _ int) {
+		if l := s.Lane(e.Lane); s.now-l.announcedAt > again.Milliseconds() {
+			l.soonest = min(l.soonest, e.Due)
+		}
+	}})
 }
 
 // Outlook returns the targets that have due records, and the next time at which a record may be sent, in epoch ms. overdue is
