@@ -266,8 +266,12 @@ func TestFailedSearchRepeatsRunsAndLosesNone(t *testing.T) {
 				c.readErr = tt.err
 				c.rules.MaxLateness = tt.maxLateness
 				began := time.Now()
-				c.work(c.own(), 2)
+				var noted error
+				p := c.own()
+				p.OnIncompleteSearch = func(_ string, _, _ time.Time, cause error) { noted = cause }
+				c.work(p, 2)
 
+				require.ErrorIs(c, noted, tt.err)
 				require.Equal(c, tt.wait, time.Since(began)-2*time.Second)
 				require.Equal(c, []int64{0, 1, 2, 2, 3}, c.times("tick")[:5])
 				require.Equal(c, 1, c.logs.FilterMessageSnippet("incomplete").Len())
