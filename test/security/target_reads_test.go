@@ -21,7 +21,6 @@ import (
 	"delay-scheduler/internal/testing/port"
 	"delay-scheduler/internal/testing/testkafka"
 	"delay-scheduler/internal/testing/testproc"
-	"delay-scheduler/service/admin"
 	"delay-scheduler/service/cluster/preflight"
 )
 
@@ -38,7 +37,9 @@ func TestTargetsAreReadOnThreeBrokersOnlyWithTheirACL(t *testing.T) {
 
 		require.Zero(t, got.repeats)
 		require.Zero(t, got.misplaced)
-		require.Empty(t, s.unreadNotes())
+		notes := s.notes()
+		require.Len(t, notes, 1)
+		require.Equal(t, preflight.IDPartitioner, notes[0].ID)
 	})
 	t.Run("without Read on the target, it is healthy and on time, and loses nothing", func(t *testing.T) {
 		s := newShop(t, b)
@@ -51,7 +52,7 @@ func TestTargetsAreReadOnThreeBrokersOnlyWithTheirACL(t *testing.T) {
 		require.Positive(t, got.repeats, "the kills of this test would repeat records")
 		require.Positive(t, got.misplaced)
 		require.Less(t, got.lateness, 4*time.Second, "no record waits for the 5 s of a search or a sample")
-		notes := s.unreadNotes()
+		notes := s.notes()
 		require.Len(t, notes, 1)
 		require.Equal(t, "topic "+s.target(), notes[0].Subject)
 		require.Regexp(t, "a crash repeats .* murmur2", notes[0].Found)
@@ -64,6 +65,7 @@ const shopPartitions, shopKeys = 6, 200
 type shop struct {
 	*world
 	config, addr string
+	admin        *kadm.Client
 }
 
 func orderKey(i int) []byte { return fmt.Append(nil, "order-", i%shopKeys) }
@@ -71,7 +73,7 @@ func orderKey(i int) []byte { return fmt.Append(nil, "order-", i%shopKeys) }
 func orderPartition(key []byte) int32 { return int32(crc32.ChecksumIEEE(key) % shopPartitions) }
 
 func newShop(t *testing.T, b *testkafka.Cluster) *shop {
-	s := &shop{world: &world{t: t, broker: b, name: testkafka.UniqueName(t), dir: t.TempDir()}}
+	s := &shop{world: &world{t: t, broker: b, name: testkafka.UniqueName(t), dir: t.TempDir()}, admin: testkafka.Admin(t, b)}
 	for _, topic := range []string{s.source(), s.target(), s.name + "-dlq"} {
 		b.CreateTopic(topic, shopPartitions, map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "-1", "min.insync.replicas": "2"})
 	}
@@ -89,7 +91,7 @@ kafka:
   brokers: [%s]
   tls: {enabled: true, ca_file: %s}
   sasl: {mechanism: plain, username: %s, password_file: %s}
-group: {id: %[5]s, instance_id: only}
+group: {id: %[5]s}
 sources: [{topics: [%[5]s-delay]}]
 targets: {allow: [%[5]s]}
 http: {listen: "%s"}
@@ -101,31 +103,28 @@ func (s *shop) command(args ...string) *exec.Cmd {
 	return exec.Command(testproc.Scheduler(s.t), append(args, "-c", s.config)...)
 }
 
-// answer decodes the JSON output of a command that must succeed.
-func (s *shop) answer(into any, args ...string) {
+// succeed returns the JSON output of a command that must exit with 0.
+func (s *shop) succeed(args ...string) []byte {
 	s.t.Helper()
 	out, err := s.command(append(args, "-o", "json")...).Output()
 	require.NoError(s.t, err, "%s: %s", args, out)
-	require.NoError(s.t, json.Unmarshal(out, into))
+	return out
 }
 
 func (s *shop) printed() (all []testkafka.Access) {
 	var rules []preflight.AccessRule
-	s.answer(&rules, "topics", "acls", "--principal", "User:"+user)
+	require.NoError(s.t, json.Unmarshal(s.succeed("topics", "acls", "--principal", "User:"+user), &rules))
 	for _, r := range rules {
 		all = append(all, access(s.t, r))
 	}
 	return all
 }
 
-// unreadNotes requires that "check --strict" passes, and returns what it says about a missing Read on a topic.
-func (s *shop) unreadNotes() []preflight.Finding {
+// notes requires that "check --strict" passes, and returns its notes.
+func (s *shop) notes() []preflight.Finding {
 	var findings []preflight.Finding
-	s.answer(&findings, "check", "--strict")
-	return slices.DeleteFunc(findings, func(f preflight.Finding) bool {
-		saysDenied := strings.Contains(f.Found, "not allowed") || strings.Contains(f.Found, "authoriz")
-		return !saysDenied || !strings.Contains(strings.ToUpper(f.Found), "READ ") || !strings.HasSuffix(f.Subject, s.target())
-	})
+	require.NoError(s.t, json.Unmarshal(s.succeed("check", "--strict"), &findings))
+	return slices.DeleteFunc(findings, func(f preflight.Finding) bool { return !f.Note })
 }
 
 type deliveries struct {
@@ -141,7 +140,7 @@ func (s *shop) deliverThroughKills() deliveries {
 	stopLoad := s.writeTimers()
 	var ready []time.Time
 	for i := 0; i <= kills; i++ {
-		p := testproc.Run(t, s.command("run"))
+		p := testproc.Run(t, s.command("run", "--set", "group.instance_id=only"))
 		require.NoError(t, p.AwaitReady(t.Context(), s.addr, patience))
 		ready = append(ready, time.Now())
 		// The kills fall at different times between two commits.
@@ -154,18 +153,17 @@ func (s *shop) deliverThroughKills() deliveries {
 	got := s.readTimers(stopLoad(), ready)
 	t.Logf("%+v", got)
 
-	var health admin.Health
-	s.answer(&health, "health")
-	require.True(t, health.Ready)
-	require.Empty(t, health.Degraded)
-	var status struct{ Verdict string }
-	s.answer(&status, "status")
-	require.Equal(t, "ok", status.Verdict)
+	s.succeed("health", "--strict")
+	require.Eventually(t, func() bool { // The last report can be from before the process had caught up.
+		out, err := s.command("status").CombinedOutput()
+		t.Logf("%s", out)
+		return err == nil
+	}, patience, 5*time.Second)
 	return got
 }
 
 func (s *shop) delivered() (n int64) {
-	ends, err := testkafka.Admin(s.t, s.broker).ListEndOffsets(s.t.Context(), s.target())
+	ends, err := s.admin.ListEndOffsets(s.t.Context(), s.target())
 	require.NoError(s.t, err)
 	ends.Each(func(end kadm.ListedOffset) { n += end.Offset })
 	return n

@@ -83,7 +83,7 @@ func Settings(c *config.Config) preflight.Settings {
 		MaxSkew: c.Clock.MaxSkew, Budget: int64(c.Memory.Budget), MaxInFlight: int64(c.Memory.MaxInFlight), MemoryNeed: setup.MemoryNeed(c, 0),
 		Business: c.BusinessTopics(), Rules: setup.AnnouncedRules(setup.Announcement(c)),
 		FastFailover: c.Group.FastFailover, ScheduleMemory: setup.ScheduleMemory(c, 0), DLQMemory: setup.DLQMemory(c),
-		Reads: preflight.TargetReads{Search: !c.ExactlyOnce(), Sample: c.Forward.Partitioner == "auto"},
+		Reads: preflight.TargetReads{Search: !c.ExactlyOnce(), Sample: setup.DetectsPartitioners(c)},
 	}
 	if len(c.Sources) == 0 {
 		s.Allow = c.Targets.Allow
