@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"delay-scheduler/internal/base/lookup"
 	"delay-scheduler/internal/cron/spec"
 	"delay-scheduler/internal/kafkaio"
+	"delay-scheduler/internal/testing/testkafka"
 )
 
 // crashes is a schedule partition, its commit and its source, which outlive their owners.
@@ -37,7 +39,7 @@ type crashes struct {
 
 func withCrashes(t *testing.T, test func(*crashes)) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.UnixMilli(epoch))) // A schedule cannot start in the year 2000.
+		<-time.After(time.Until(time.UnixMilli(epoch))) // A schedule cannot start in the year 2000.
 		core, logs := observer.New(zap.WarnLevel)
 		test(&crashes{T: t, commit: (&spec.WrittenRuns{TopicID: "id", Began: epoch, Time: epoch}).Encode(), log: zap.New(core), logs: logs})
 	})
@@ -111,7 +113,7 @@ func (c *crashes) round(p *partition) error {
 func (c *crashes) work(p *partition, seconds int) *partition {
 	for range seconds {
 		require.NoError(c, c.round(p))
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 	}
 	return p
 }
@@ -154,7 +156,7 @@ func TestCrashRepeatsNoRun(t *testing.T) {
 		p := c.work(c.own(), 60)
 		c.crash(p)
 		crashed := time.Now().Unix()
-		time.Sleep(2 * time.Second)
+		<-time.After(2 * time.Second)
 		c.work(c.own(), 10)
 
 		c.requireEachSecondOnce("tick", 72)
@@ -169,7 +171,7 @@ func TestCrashesDuringRecoveryRepeatNoRun(t *testing.T) {
 		c.set(everySecond)
 		c.crash(c.work(c.own(), 10))
 		for i := range 4 {
-			time.Sleep(4 * time.Second)
+			<-time.After(4 * time.Second)
 			c.set(spec.Definition{Name: strconv.Itoa(i), Every: month, Start: time.Now().UnixMilli() - 1000})
 			c.crash(c.own())
 			c.crash(c.own()) // It commits the first run, and dies among the ticks.
@@ -194,7 +196,7 @@ func TestCrashAmongManyRunsRepeatsNoneAndKeepsOnlyOneBatchInMemory(t *testing.T)
 			c.set(spec.Definition{Name: strconv.Itoa(i), Every: month, Start: start.UnixMilli()})
 		}
 		p := c.work(c.own(), 58)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		require.True(c, p.table.begin(p.now(), farFuture))
 		require.NoError(c, p.write(c.Context(), p.table.take(400)))
 		c.crash(p)
@@ -213,7 +215,7 @@ func TestCleanStopNeedsNoSearch(t *testing.T) {
 	withCrashes(t, func(c *crashes) {
 		c.set(everySecond)
 		c.work(c.own(), 3).endWrites(c.Context())
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		c.work(c.own(), 3)
 
 		c.requireEachSecondOnce("tick", 11)
@@ -221,14 +223,28 @@ func TestCleanStopNeedsNoSearch(t *testing.T) {
 	})
 }
 
+func TestCommitAnnouncesRunsUntilACleanStop(t *testing.T) {
+	eachDelivery(t, func(f *fixture) {
+		announces := func() bool {
+			return strings.Contains(testkafka.Committed(f.T, f.broker, f.config.ScheduleGroup(), f.name+"-schedule")[0].Metadata, `"writing"`)
+		}
+		f.withTick()
+		stop := f.start()
+		f.awaitRun("tick")
+		require.Equal(f, !f.config.ExactlyOnce(), announces())
+		stop()
+		require.False(f, announces())
+	})
+}
+
 func TestCrashInTheFirstBatchAfterALongStopIsSearchedFromTheStart(t *testing.T) {
 	withCrashes(t, func(c *crashes) {
 		c.set(spec.Definition{Name: "daily", Every: spec.Day, Missed: spec.MissedAll})
 		c.work(c.own(), 1).endWrites(c.Context())
-		time.Sleep(10 * spec.Day)
+		<-time.After(10 * spec.Day)
 		started := time.Now().Unix()
 		c.crash(c.own())
-		time.Sleep(spec.Day) // The missed runs are now others, and so is the count of the skipped ones.
+		<-time.After(spec.Day) // The missed runs are now others, and so is the count of the skipped ones.
 		c.work(c.own(), 1)
 
 		const day = 86_400
@@ -241,7 +257,7 @@ func TestStopBeforeRecoveryLeavesTheSearchToTheNextOwner(t *testing.T) {
 	withCrashes(t, func(c *crashes) {
 		c.set(everySecond)
 		c.crash(c.work(c.own(), 3))
-		time.Sleep(10 * time.Second)
+		<-time.After(10 * time.Second)
 		c.own().endWrites(c.Context())
 		c.work(c.own(), 3)
 
@@ -334,7 +350,7 @@ func TestScheduleThatIsDeletedAndSetAgainHasTheSameRunsWithACrash(t *testing.T) 
 			} else {
 				require.NoError(c, c.round(p))
 			}
-			time.Sleep(3 * time.Second)
+			<-time.After(3 * time.Second)
 			d.Start += 2000
 			c.set(d)
 			c.work(c.own(), 3)
