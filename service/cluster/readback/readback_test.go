@@ -143,3 +143,31 @@ func TestReaderNamesFailingPartitionsOnceTheOthersAreReadAndGoesOnWithThem(t *te
 		})
 	}
 }
+
+func TestReaderReadsPastTheBatchesOfAProducerWithAFastClock(t *testing.T) {
+	testkafka.Each(t, func(t *testing.T, b testkafka.Broker) {
+		topic := testkafka.UniqueName(t)
+		b.CreateTopic(topic, 1, nil)
+		start := time.Now().Add(-time.Hour).Truncate(time.Second)
+		var records []*kgo.Record
+		for s := range 20 {
+			at := start.Add(time.Duration(s) * time.Second)
+			for range laterRecords + 1 {
+				records = append(records, &kgo.Record{Topic: topic, Timestamp: at.Add(time.Minute)})
+			}
+			if s < 5 {
+				records = append(records, &kgo.Record{Topic: topic, Timestamp: at, Value: []byte("ours")})
+			}
+		}
+		testkafka.Produce(t, b, records...)
+		var ours, all int
+		require.NoError(t, newReader(t, b).Read(t.Context(), topic, start, start.Add(5*time.Second), func(rec *delay.Record) {
+			all++
+			if len(rec.Value) > 0 {
+				ours++
+			}
+		}))
+		require.Equal(t, 5, ours)
+		require.Less(t, all, len(records)/2)
+	})
+}
