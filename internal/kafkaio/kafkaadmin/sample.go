@@ -54,7 +54,8 @@ func (a *Admin) Sample(ctx context.Context, topics []string, each func(*delay.Re
 		if known && taken[p.Topic] == 0 {
 			s.results[p.Topic].Answered = length <= 0
 		}
-		switch middle := b.Start + length/2; {
+		middle := b.Start + length/2
+		switch {
 		case length <= 0 || taken[p.Topic] >= sampleOffsets:
 			continue
 		case length <= 2*windowOffsets:
