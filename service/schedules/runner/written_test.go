@@ -361,3 +361,16 @@ func TestScheduleThatIsDeletedAndSetAgainHasTheSameRunsWithACrash(t *testing.T) 
 	require.Equal(t, []int64{0, 2}, runs(false))
 	require.Equal(t, []int64{0, 2}, runs(true))
 }
+
+func TestSearchEndsBeforeAnOverdueRunExpires(t *testing.T) {
+	withCrashes(t, func(c *crashes) {
+		c.set(everySecond)
+		c.crash(c.work(c.own(), 2))
+		<-time.After(8500 * time.Millisecond) // The oldest run that has not expired has half a second left.
+		c.readErr = context.DeadlineExceeded
+		c.rules.MaxLateness = 4 * time.Second
+		began := time.Now()
+		require.NoError(c, c.round(c.own()))
+		require.Equal(c, 250*time.Millisecond, time.Since(began))
+	})
+}
