@@ -40,13 +40,13 @@ func TestCheckerAllowsExpiryOnlyAfterMaxLateness(t *testing.T) {
 	}
 }
 
-func TestCheckerAllowsDeliveryAndExpiryOnlyLongAfterKill(t *testing.T) {
+func TestCheckerAllowsDeliveryAndExpiryOnlyAfterAnIncompleteSearch(t *testing.T) {
 	o := newOutcomes([]byte("v"))
 	r := faultless()
 	require.Equal(t, 1, judgeOne(r, o.source, o.delivery, o.letter).Forbidden)
 	r.kills = []time.Time{time.UnixMilli(o.delivery.at)}
 	require.Equal(t, 1, judgeOne(r, o.source, o.delivery, o.letter).Forbidden)
-	o.letter.at += searchWait.Milliseconds()
+	r.warnings.incompleteSearches = []warning{{r.kills[0], o.delivery.topic}}
 	require.True(t, judgeOne(r, o.source, o.delivery, o.letter).Kept())
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// searchWait is how long after an assignment an expired record waits for the search of its target.
+	// searchWait is how long a record waits for the search of its target.
 	searchWait = 5 * time.Second
 	// rememberedCrashes is how many crashes in a row a commit remembers.
 	rememberedCrashes = 4
@@ -80,8 +80,6 @@ func (r rules) excuse(w sourceRecord, first, again arrived) string {
 		return "appended after the kill"
 	case r.killsBetween(kill, repeated) > rememberedCrashes:
 		return "further crashes"
-	case again.deadLetter() && repeated.Sub(kill) > r.pause+searchWait:
-		return "expired late"
 	case r.warnings.unknown:
 		return "no logs"
 	// A record that would expire leaves before the search is given up.

@@ -45,7 +45,6 @@ type rules struct {
 	sends      lastSends
 	commits    commitTimes
 	warnings   warnings
-	pause      time.Duration // how long a killed process stays away
 	window     time.Duration // how long before a kill a record may be uncommitted if commits are on time
 	murmur     func(key []byte, partitions int32) int32
 	partitions int32

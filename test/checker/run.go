@@ -270,7 +270,7 @@ func (r *run) execute(ctx context.Context) (Result, error) {
 }
 
 func (r *run) rules() rules {
-	rules := rules{window: r.o.commitInterval + time.Second, pause: r.o.pause, murmur: javaPartition, partitions: targetPartitions, dlq: r.deadLetters()}
+	rules := rules{window: r.o.commitInterval + time.Second, murmur: javaPartition, partitions: targetPartitions, dlq: r.deadLetters()}
 	if r.o.attach != "" {
 		rules.partitions = int32(r.o.partitions)
 	}
