@@ -93,9 +93,13 @@ func (f *fixture) write(keys int, by delay.Partitioner) {
 	})
 }
 
+func pass(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // the time of a bubble passes at once
+}
+
 // keepUsing asks for the target orders ten times a second.
 func (f *fixture) keepUsing(d time.Duration) {
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(d); time.Now().Before(end); pass(100 * time.Millisecond) {
 		f.Detect("orders")
 	}
 	synctest.Wait()
@@ -141,13 +145,13 @@ func TestIdleTargetIsNotSampledUntilRecordsWaitForItAgain(t *testing.T) {
 	withDetector(t, func(f *fixture) {
 		f.write(50, delay.CRC32)
 		f.Detect("orders")
-		time.Sleep(resampleEvery + time.Millisecond)
+		pass(resampleEvery + time.Millisecond)
 		require.Empty(t, f.Choices())
 		require.Equal(t, 1, f.sampleCount())
 
 		f.set(func() { f.records = nil })
 		f.require(delay.CRC32, false)
-		time.Sleep(2 * roundTrip)
+		pass(2 * roundTrip)
 		f.require(delay.CRC32, true)
 	})
 }
@@ -216,7 +220,7 @@ func TestTwoHundredTargetsShareTheirSamples(t *testing.T) {
 		for i := range 200 {
 			f.Detect(fmt.Sprint("orders-", i))
 		}
-		time.Sleep(3*roundTrip + time.Millisecond)
+		pass(3*roundTrip + time.Millisecond)
 		require.Len(t, f.Choices(), 200)
 	})
 }
@@ -226,7 +230,7 @@ func TestInventedTargetsTakeBoundedMemory(t *testing.T) {
 		for i := range maxTargets + 10 {
 			f.Detect(fmt.Sprint("invented-", i))
 		}
-		time.Sleep(time.Minute)
+		pass(time.Minute)
 		f.write(50, delay.CRC32)
 		f.keepUsing(time.Second)
 		f.require(delay.CRC32, true)
