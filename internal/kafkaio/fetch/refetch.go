@@ -181,7 +181,7 @@ func (s *stream) decodeRefetched(part *partitionData, from int64, lend bool) (p 
 }
 
 func (s *stream) handleRefetch(ctx context.Context, part *partitionData) {
-	p, release := s.decodeRefetched(part, s.next, s.refetch.prefetch != nil)
+	p, release := s.decodeRefetched(part, s.next, s.refetch.prefetch != nil || s.fetcher.opts.LendRecalled)
 	switch {
 	case p.next > s.next:
 	case p.err != nil:
