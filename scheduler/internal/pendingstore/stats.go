@@ -180,7 +180,7 @@ func (s *Store) findSoonest() {
 	s.announceAt = s.due.boot + time.Second
 	from := s.now - s.now%1000 + 1000
 	s.index.Sample(bucket.Sampler{From: from, To: from + announceAhead.Milliseconds(), Limit: sampled, Record: func(e bucket.Entry, _ int) {
-		if l := s.Lane(e.Lane); s.now-l.announcedAt > again.Milliseconds() {
+		if l := s.Lane(e.Lane); l.announcedAt != 0 && s.now-l.announcedAt > again.Milliseconds() {
 			l.soonest = min(l.soonest, e.Due)
 		}
 	}})
