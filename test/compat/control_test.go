@@ -50,7 +50,7 @@ func moveCancels(t *testing.T, from, to version) {
 	}, &want, &cancelled)
 
 	confirmations := 0
-	if from == current {
+	if from.since("1.2.0") {
 		confirmations = 1
 	}
 	format := "ds2"

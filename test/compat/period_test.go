@@ -117,8 +117,8 @@ func TestKillsDuringUpgradeAndRollbackLoseNothing(t *testing.T) {
 	})
 }
 
-// changingAnswer matches the values of an answer that depend on its time, or on the length of a commit.
-var changingAnswer = regexp.MustCompile(`^\S*(characters|_seconds|\.at|\.time) = `)
+// changingAnswer matches the values of an answer that depend on its time, on the length of a commit, or on other tests' topics.
+var changingAnswer = regexp.MustCompile(`^\S*(characters|_seconds|\.at|\.time) = |^(len\()?\.gaps|^\{forgotten_topic `)
 
 // Of the two commits that a crash leaves, one links to progress records.
 func TestCommandsPassOverThePeriodsOfACrash(t *testing.T) {
