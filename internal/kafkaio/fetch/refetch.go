@@ -34,7 +34,7 @@ func (f *Fetcher) Recall(topic string, partition int32, id offset.TopicID, range
 	s := newStream(f, topic, partition, 0, cancel)
 	s.id = id
 	if f.opts.CallerRetries {
-		s.staleBefore = time.Now()
+		s.staleBefore = time.Now().Add(-time.Nanosecond) // The clock may not move before the lookup.
 	}
 	s.refetch = &refetch{ranges: ranges, logSizes: logSizes{recordBytes: initialRecordBytes}, prefetch: newPrefetch(ranges, time.Now())}
 	f.mu.Lock()
