@@ -33,7 +33,7 @@ func padded(size int, records ...*kgo.Record) []*kgo.Record {
 
 func TestRestartSearchesOnlyWhatIsNewAfterPartitionsWereAdded(t *testing.T) {
 	t.Parallel()
-	const timers, records, size = 100, 8000, 2000
+	const timers, records, size = 100, 8000, 4000 // On a shared broker, a start also reads megabytes about other tests' topics.
 	s := newTwoPartitionShop(t)
 	old := s.place(delay.Murmur2, 1, 0, timers, s.timer("long", time.Hour)) // The topic had one partition.
 	s.orders = timers
